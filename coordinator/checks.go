@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// checks is a queue of requests that timers have created for groups and transactional ids that are not in memory. It
-// stays short, because each shard waits for its earlier requests: see timerheap.Sweep.Delegate.
+// checks is a queue of the requests that timers create to check groups and transactional ids that are not in memory. It stays
+// short, because each shard waits for its earlier requests: see timerheap.Sweep.Delegate.
 type checks struct {
 	mu    sync.Mutex
 	queue []any // group.Check or txn.Check

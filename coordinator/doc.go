@@ -7,9 +7,10 @@
 //
 // # Owners
 //
-// With Options.Cluster, a name that only the broker has stays there, and its requests get ErrAtBroker. Package
-// internal/model/ownership has the rules. A request for a group waits for its owner on the caller's goroutine, which keeps the
-// order of a connection. A request for a transactional id waits on its own goroutine, because replies send such requests.
+// With Options.Cluster, a group or transactional id that exists only at the broker stays there, and its requests get
+// ErrAtBroker. Package internal/model/ownership has the rules. Requests wait until the owner is known. A request for a group
+// waits on the caller's goroutine, which keeps the requests of a connection in order. A request for a transactional id waits
+// on its own goroutine, because reply callbacks send such requests and must not block.
 //
 // # The stages of a transaction
 //
@@ -39,8 +40,9 @@
 //
 // A transaction of kcoord can commit offsets to a group of the broker. It then includes the broker's partition under the
 // name __consumer_offsets@broker. A commit marks that partition last, so that a loss of kcoord cannot commit the offsets
-// without the records. In the opposite case the group goes back to the broker, because the broker's marker would never
-// reach kcoord. The group checks the member first, so that an outsider cannot move it.
+// without the records. If a transaction of the broker commits offsets to a group of kcoord, the group moves back to the
+// broker, because the broker's marker would never reach kcoord. The group checks the member first, so that an outsider cannot
+// cause this move.
 //
 // Each start and each new leader compares the log with the brokers, and fences the producers that differ. So kcoord notices
 // a restored log. Transactions wait for this comparison; groups do not.

@@ -86,9 +86,9 @@ func (n *Node) groupEffect(e group.Effect) {
 	}
 }
 
-// Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns. It must
-// not block. Group waits while the group is loaded, while the broker is asked for it, and while a move holds it. If the
-// broker owns the group, reply gets ErrAtBroker.
+// Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns. It must not
+// block. Group waits while the group is being loaded, while kcoord asks the broker whether it has the group, and while a change
+// of the group's owner holds its requests. If the broker owns the group, reply gets ErrAtBroker.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 	if err := n.topics.Verify(req); err != nil {
 		reply(nil, err)
@@ -117,8 +117,8 @@ func withoutSender(req group.Request) group.Request {
 	return req
 }
 
-// StoredGroup is like Group, but ignores the group's owner and its move. A request that stores a group of the broker
-// makes it kcoord's.
+// StoredGroup is like Group, but does not check whether the broker owns the group or whether its owner is changing. If the
+// request writes records for a group of the broker, kcoord becomes the group's owner.
 func (n *Node) StoredGroup(req group.Request, reply func(group.Response, error)) {
 	n.groups.For(req).Do(req, reply)
 }

@@ -31,12 +31,12 @@ func (n *Node) HasHistory() bool { return n.o.History.Enabled }
 // longer if the group's history was trimmed to save space.
 func (n *Node) SampleSpacing(age time.Duration) time.Duration { return n.history.Spacing(age) }
 
-// GroupHistory returns the durable events of a group, oldest first. It includes all events that were acknowledged before
-// the call, and does not load the group.
+// GroupHistory returns the durable events of a group, oldest first. It includes all events that were acknowledged before the
+// call, and does not load the group.
 //
-// A sample has the kind Progress and all partitions of the group. At equal times, it comes before exact events. The
-// memory of a result is limited: too many samples are thinned evenly, without losing the latest one, and too many exact
-// events move the start of the result forward.
+// A sample of the group's offsets has the kind Progress, and lists all partitions of the group. It comes before other events with
+// the same time. The memory of a result is limited. If there are too many samples, GroupHistory drops some evenly, but keeps the
+// latest one. If there are too many other events, the result starts at a later time.
 func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]history.Event, error) {
 	var current []history.Event
 	if q.WithCurrent && !n.HasGroup(id) {
@@ -50,12 +50,14 @@ func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]
 // TakeHistoryNews returns the events of groups since its previous call. Only the admin API may call it.
 func (n *Node) TakeHistoryNews() history.News { return n.history.TakeNews() }
 
-// AddLogStarts adds to the history the log starts that the commit with a key has passed. There must be at least one.
+// AddLogStarts records in the history that a commit has moved offsets from below the start of their logs to that start or
+// further. The argument commit is the key of the commit's event. starts must not be empty.
 func (n *Node) AddLogStarts(ctx context.Context, commit history.Key, starts []history.LogStart) error {
 	return n.history.AddLogStarts(ctx, int(n.groups.Partition(commit.ID)), commit, starts)
 }
 
-// AddDismissal stores that an operator has dismissed some events of a group. There must be at least one. Only the admin API may call it.
+// AddDismissal stores that an operator has dismissed some events of a group. events must not be empty. Only the admin API may
+// call it.
 func (n *Node) AddDismissal(ctx context.Context, id string, by history.Actor, events []history.EventID) error {
 	return n.history.AddDismissal(ctx, int(n.groups.Partition(id)), id, by, events)
 }
@@ -70,10 +72,11 @@ func (n *Node) LogSamples(ctx context.Context, topic string) ([]history.LogSampl
 	return n.history.LogSamples(ctx, topic)
 }
 
-// HistoryPauses returns an event of the kind Gap for each time during which the history was off. They apply to all groups.
+// HistoryPauses returns an event of the kind Gap for each period during which the history was turned off. These gaps apply to all
+// groups.
 func (n *Node) HistoryPauses() ([]history.Event, error) { return n.history.Pauses() }
 
-// HistorySetbacks returns the times during which the history may have got dates that are too early.
+// HistorySetbacks returns the periods in which the history's events may have got timestamps that are too early.
 func (n *Node) HistorySetbacks() []history.Setback { return n.calendar.Setbacks() }
 
 // StreamsTopics returns the internal topics that the history knows of a Kafka Streams application, including deleted ones.
@@ -92,8 +95,9 @@ func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e histor
 	})
 }
 
-// ChangedGroups visits the groups that may have exact events in the time of a query, some of them repeatedly. The cursor is 0, or
-// the result of an earlier call to this node. Then it may leave out the groups without newer events.
+// ChangedGroups visits the groups that may have events other than samples in the time range of a query. It may visit a group more
+// than once. The cursor is 0, or the result of an earlier call to this node. With such a cursor, it may skip the groups that have
+// no events since that call.
 func (n *Node) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
 	return n.history.ChangedGroups(ctx, q, cursor, visit)
 }

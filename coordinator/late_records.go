@@ -32,9 +32,9 @@ func (n *Node) noteDoubt(r txn.NoteDoubt) error {
 	return cmp.Or(err, kerr.ErrorForCode(result.Code))
 }
 
-// loadDoubts loads each transactional id that has the record ownership.ProducerChange, because it may have partitions in
-// doubt. An idle producer would
-// not load its id, so the sweeps would miss its late records.
+// loadDoubts loads each transactional id that has the record ownership.ProducerChange, because that record lists the partitions
+// that may still get a late record. Only loaded ids are checked for late records periodically, and an idle producer would never
+// cause its id to be loaded.
 func (n *Node) loadDoubts() {
 	for {
 		if _, err := n.TxnMoveNotes(); err == nil || wait.Sleep(n.ctx, time.Second) != nil {

@@ -27,14 +27,15 @@ func (n *Node) reportMarkers(req txn.Request, reply func(error)) {
 	}
 }
 
-// reportToShard also repeats the requests that wait for the end of the transaction.
+// reportToShard sends a report about markers to the transaction's shard. Then it retries the requests that wait for the end of
+// the transaction.
 func (n *Node) reportToShard(req txn.Request, reply func(error)) {
 	n.Txn(req, func(_ txn.Response, err error) { reply(err) })
 	id, _ := req.Entity()
 	n.retries.runAll(id)
 }
 
-// addObstacles completes the explanations in a response with the marker that the brokers have not written.
+// addObstacles adds to each txn.Explanation in a response which partition still lacks its marker, and why.
 func (n *Node) addObstacles(resp txn.Response) txn.Response {
 	switch r := resp.(type) {
 	case txn.Explanation:
@@ -54,8 +55,9 @@ func (n *Node) withObstacle(x txn.Explanation) txn.Explanation {
 	return x
 }
 
-// maxMissingMarkerTime replaces maxRetryTime while a partition awaits the marker that it has missed. Kafka would accept the
-// request at once, but kcoord must first ask the brokers whether the topic has returned or is a new one.
+// maxMissingMarkerTime replaces maxRetryTime if a request adds a partition that was missing when the marker of an earlier
+// transaction was due. Kafka would accept the request at once, but kcoord must first ask the brokers whether the topic has
+// returned or is a new one.
 const maxMissingMarkerTime = 5 * time.Second
 
 // retryTimeOf returns how long a request may wait for the producer's earlier transactions.
@@ -71,8 +73,9 @@ func (n *Node) retryTimeOf(r txn.AddPartitions) time.Duration {
 	return maxRetryTime
 }
 
-// explainMissing gives a Produce that waits for a missing partition the broker's own error. That makes the client look the
-// topic up again. Other requests that add partitions have their topics checked before.
+// explainMissing replaces CONCURRENT_TRANSACTIONS by UNKNOWN_TOPIC_OR_PARTITION, as a broker would answer, if a Produce waits for
+// a missing partition. That makes the client look the topic up again. Other requests that add partitions do not need this,
+// because their topics are checked earlier.
 func (n *Node) explainMissing(req txn.Request, resp txn.Response) txn.Response {
 	r, is := req.(txn.AddImplicit)
 	if is && isConcurrent(resp) && n.comparison.AwaitsMarker(r.Producer.ID, txnstate.TopicsOf(r.Topics...)) {
@@ -81,8 +84,9 @@ func (n *Node) explainMissing(req txn.Request, resp txn.Response) txn.Response {
 	return resp
 }
 
-// MissingMarker describes a producer's open transaction in a partition, if its transactional id does not list it. isDue means
-// that the node will end it. mayBeCommit means that a restore has left it in doubt: it is a logged commit or a later transaction.
+// MissingMarker describes a transaction that is open in a partition, although the producer's transactional id does not list that
+// partition. isDue means that the node will write its marker. mayBeCommit means that a restore has left its outcome in doubt: it
+// is either the commit in the restored log, or a later transaction.
 func (n *Node) MissingMarker(id txn.ProducerID, topic string, partition int32) (isDue, mayBeCommit bool) {
 	topics := txn.Topics{{Name: txn.NameInTxn(topic), Partitions: []int32{partition}}}
 	return n.comparison.AwaitsMarker(id, topics), n.comparison.MayHoldCommit(id, topics)

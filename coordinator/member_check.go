@@ -37,8 +37,8 @@ func (c *memberChecks) addWarning(w membercheck.Warning) {
 	}
 }
 
-// MemberChecks returns the groups whose transactional commits name no current member, sorted by id. Of the time before the node
-// opened, it knows only the refusals. After an error, the report has the shards that could be read.
+// MemberChecks returns the groups whose transactional commits name no current member, sorted by id. For the time before the node
+// opened, the report covers only refused commits. After an error, the report covers the shards that could be read.
 func (n *Node) MemberChecks() (report membercheck.Report, err error) {
 	report.Since = n.openedAt
 	for i, s := range n.groups {
@@ -54,7 +54,8 @@ func (n *Node) MemberChecks() (report membercheck.Report, err error) {
 	return report, err
 }
 
-// askRefused sends a request to each group of a shard that has refused offsets, or is guarded.
+// askRefused sends a request to each group of a shard that has a record of refused commits, and to each group of the broker whose
+// commits kcoord checks (a guarded group).
 func askRefused(s shards.Group, request func(id string) group.Request) error {
 	var ids []string
 	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
@@ -105,11 +106,12 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 	}
 }
 
-// beginRefusal tells a group since when the producer that it has refused may have had unprocessed records. If that fails, the client
-// must not see the refusal, so that it sends its offsets again.
+// beginRefusal tells a group that has just refused a commit since when the producer may have read records without committing its
+// output. If beginRefusal fails, the client must not see the refusal, so that it sends its offsets again.
 func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	if since.IsZero() && r.ProducerID >= 0 {
-		// Without an event, the time stays unknown. That can only repeat more records.
+		// If the history has no event for the producer's start, the time stays unknown. At worst, more records are then processed
+		// twice.
 		starts, _ := n.TxnHistory(n.ctx, r.TransactionalID, history.Query{Kinds: []history.Kind{history.ProducerStarted}, Last: 1})
 		if len(starts) > 0 && starts[0].Txn != nil {
 			since = starts[0].At.Add(-starts[0].Txn.SinceFirst)
@@ -121,8 +123,9 @@ func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	return err
 }
 
-// OffsetsBeforeRefusals returns the argument earlier of membercheck.Record.WayBack. It reads the history only if the stored way back
-// may be too late.
+// OffsetsBeforeRefusals returns the offsets that a group had before its first refused commits, for the argument earlier of
+// membercheck.Record.WayBack. It reads them from the history, and only if an auto-commit may have advanced the offsets that the
+// record stores.
 func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
 	if !refused.IsPreceded {
 		return nil, nil

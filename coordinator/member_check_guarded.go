@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// checkGuarded returns the error code with which kcoord refuses a commit to a guarded group, or 0. After an error, the client must send
-// the commit again.
+// checkGuarded checks a commit to a guarded group: a group of the broker whose commits must name a current member. It returns the
+// error code with which kcoord refuses the commit, or 0. If it returns an error, the client must send the commit again.
 func (n *Node) checkGuarded(ctx context.Context, id string, c *ownership.Commit) (int16, error) {
 	r := txnCommitOf(id, c)
 	check := func(committed map[entity.TopicPartition]int64) (group.TxnCommitted, error) {
@@ -61,8 +61,9 @@ func txnCommitOf(id string, c *ownership.Commit) TxnCommit {
 	return r
 }
 
-// offsetsAtBroker also returns the time of the latest commit, or a later one. It leaves out the offsets that kcoord's account may not see.
-// Their way back is the start of the log.
+// offsetsAtBroker returns a group's offsets at the broker, and a time that is no earlier than its latest commit. It omits the
+// offsets that kcoord's own account may not read. If an operator resets the group after a refusal, these partitions go back to
+// the start of their logs.
 func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.TopicPartition]int64, time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerWait)
 	defer cancel()
@@ -87,7 +88,8 @@ func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.Topic
 	return committed, time.Now(), nil
 }
 
-// followGuarded lets the guarded groups of a report notice the commits that have passed their way back. The next report shows them.
+// followGuarded sends the current offsets at the broker to each guarded group in a report that has refused commits. The group
+// thus notices commits that have gone beyond its offsets from before the refusal. The next report shows these commits.
 func (n *Node) followGuarded(report membercheck.Report) {
 	for _, g := range report.Groups {
 		if !g.Refusals.IsGuarded || !g.Refusals.Passed.IsZero() {
@@ -104,7 +106,8 @@ func (n *Node) followGuarded(report membercheck.Report) {
 	}
 }
 
-// expireGuards asks the broker for the guarded groups that are idle. That ends the guards of those that it no longer has.
+// expireGuards asks the broker whether it still has the idle groups whose commits kcoord checks. For the groups that the broker
+// no longer has, this ends the check.
 func (n *Node) expireGuards() {
 	var questions []ownership.Question
 	_ = n.owners.EachRecord(entity.Group, func(id, label string) { // the next call tries again

@@ -18,7 +18,8 @@ type memberMemory struct {
 
 func (m *memberMemory) total() int { return int(m.used.Load()) }
 
-// counter returns the function that one shard calls after each step. Its machine is nil after it was dropped.
+// counter returns the function that one shard calls after each step. The function's argument is nil if the shard has dropped its
+// machine.
 func (m *memberMemory) counter() func(*group.Machine) {
 	counted := 0
 	return func(machine *group.Machine) {

@@ -23,9 +23,9 @@ import (
 type (
 	// MirrorConfig contains the settings of the mirror, which copies committed offsets to the brokers.
 	MirrorConfig = mirror.Config
-	// MirrorStatus is the state of one group's mirror.
+	// MirrorStatus describes how far one group's offsets were copied to the broker.
 	MirrorStatus = mirror.Status
-	// MirrorStats is the state of the mirror of all groups.
+	// MirrorStats describes how far the offsets of all groups were copied to the brokers.
 	MirrorStats = mirror.Stats
 )
 
@@ -38,7 +38,7 @@ func (n *Node) ConfigureMirror(c MirrorConfig) {
 	n.mirror.Configure(c)
 }
 
-// MirrorStatus returns the state of a group's mirror. It does not wait.
+// MirrorStatus returns how far a group's offsets were copied to the broker. It does not wait.
 func (n *Node) MirrorStatus(group string) MirrorStatus { return n.mirror.Status(group) }
 
 // MirrorStats returns the state of the mirror.
@@ -50,13 +50,14 @@ func (n *Node) ResumeMirror(ctx context.Context, group string) error {
 	return n.mirror.Resume(ctx, group)
 }
 
-// AwaitMirror copies a group to the broker now. It fails if the broker may still have older offsets. It succeeds if the
-// mirror is off.
+// AwaitMirror copies a group's offsets to the broker now. It fails if the broker may still have older offsets. It succeeds if
+// copying is turned off.
 func (n *Node) AwaitMirror(ctx context.Context, group string) error {
 	return n.mirror.Await(ctx, group)
 }
 
-// openMirror creates the mirror, and returns the function that runs it until the node is closed.
+// openMirror creates the mirror, which copies committed offsets to the brokers. It returns the function that runs the mirror
+// until the node is closed.
 func (n *Node) openMirror() (run func()) {
 	if n.o.Cluster == nil {
 		n.mirror = mirror.New(mirrorStore{n}, nil, nil, n.o.Log)
@@ -81,7 +82,8 @@ func (s mirrorStore) Retention() time.Duration { return s.n.groupConfig.Load().R
 
 func (s mirrorStore) Groups() iter.Seq2[[]string, error] { return s.parts(20_000) }
 
-// parts joins the lists of small shards, so that the mirror's batches are full and reach all brokers.
+// parts returns the ids of all groups in several lists. It merges the lists of small shards, so that the mirror's batches are
+// full and reach all brokers.
 func (s mirrorStore) parts(enough int) iter.Seq2[[]string, error] {
 	return func(yield func([]string, error) bool) {
 		var part []string
@@ -136,7 +138,8 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	return g, nil
 }
 
-// goBack replaces the offsets of a held group by its way back, because the broker would hand them to any consumer.
+// goBack lowers the offsets that the mirror copies for a held group to those from before the group's refused commits. kcoord
+// withholds the current offsets from consumers, but the broker would hand them to any consumer.
 func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group.OffsetChange) error {
 	earlier, err := s.n.OffsetsBeforeRefusals(s.n.ctx, id, held)
 	for i, o := range offsets {
@@ -147,7 +150,8 @@ func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group
 	return err
 }
 
-// Committing asks the shards first, because a commit's unwritten markers are stored before its shard completes it.
+// Committing returns the commits that still lack markers. It asks the shards before it reads the stored unwritten markers. In
+// this order it misses no commit, because those markers are stored before the shard completes the commit.
 func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 	responses, err := s.n.txns.AskAll(txn.ListCommitting{})
 	for _, resp := range responses {

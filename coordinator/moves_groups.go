@@ -34,25 +34,25 @@ func (n *Node) newGroupMover() *moves.Groups {
 	})
 }
 
-// MoveOptions says which kind of names Node.Move moves, where to, and how.
+// MoveOptions says whether Node.Move moves groups or transactional ids, to which owner, and how.
 type MoveOptions struct {
 	Kind   entity.Kind
 	To     ownership.Owner // Kcoord or Broker
 	DryRun bool            // only check the moves
-	// Force applies only to groups. It also takes those whose transactional commits kcoord may refuse, and gives back
-	// those whose applications may have gone past refused offsets.
+	// Force applies only to groups. With it, kcoord takes a group from the broker even if it may then refuse the group's
+	// transactional commits. It also gives a group back even if the application may have skipped the records of a refused commit.
 	Force bool
-	// Now applies only to transactional ids. A move then waits only for an open transaction, and a running producer gets
-	// one abortable error.
+	// Now applies only to transactional ids. With it, a move waits only for the end of an open transaction, and a running
+	// producer gets one abortable error.
 	Now bool
 }
 
-// Move moves groups or transactional ids between kcoord and the broker. Calls of report do not overlap, and each name gets
-// a last one unless Move fails. If ctx ends, no further move begins, and the logged ones go on.
+// Move moves groups or transactional ids between kcoord and the broker. Calls of report do not overlap. Unless Move fails, each
+// group or id gets a final report. If ctx ends, no further move begins, but the moves that are already in the log continue.
 //
-// A transactional id moves with the next response that gives its producer a producer id, so the producer gets no error. If
-// that takes more than a few seconds, the status is MoveWaiting. The move then waits until it is made, or until a move to
-// the other owner cancels it.
+// A transactional id moves with the next response that gives its producer a producer id, so the producer gets no error. If that
+// takes more than a few seconds, the status is MoveWaiting. The move then stays pending until such a response is due, or until a
+// move in the opposite direction cancels it.
 func (n *Node) Move(ctx context.Context, names []string, o MoveOptions, report func(MoveReport)) error {
 	if o.Kind == entity.Txn {
 		return n.txnOwners.mover.Move(ctx, names, moves.TxnCommand{To: o.To, DryRun: o.DryRun, Now: o.Now}, report)
@@ -67,12 +67,13 @@ func (n *Node) Move(ctx context.Context, names []string, o MoveOptions, report f
 	return move(ctx, names, moves.GroupCommand{DryRun: o.DryRun, Force: o.Force}, report)
 }
 
-// GiveBackSoon starts to give a group back, because a transaction of the broker commits to it. It does not wait, and
-// does nothing if the move has already begun. A refusal is logged.
+// GiveBackSoon starts to move a group back to the broker, because a transaction that the broker coordinates commits offsets to
+// the group. It does not wait, and does nothing if the move has already begun. If the move is refused, it logs that.
 func (n *Node) GiveBackSoon(group string) { n.groupMover.GiveBackSoon(group) }
 
-// GiveBackEmpty gives a group back unless it has members, so that it can become a streams or share group. It waits for
-// the result. The result isAtBroker is false if the group has members. A streams group is guarded afterwards.
+// GiveBackEmpty moves a group back to the broker, so that it can become a streams or share group, and waits for the result. If
+// the group has members, it stays at kcoord, and isAtBroker is false. For a streams group, kcoord still checks afterwards that
+// transactional commits name a member.
 func (n *Node) GiveBackEmpty(ctx context.Context, group, newType string) (isAtBroker bool, err error) {
 	return n.groupMover.GiveBackEmpty(ctx, group, newType)
 }

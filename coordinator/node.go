@@ -61,36 +61,39 @@ type Options struct {
 	Brokers     marker.Brokers
 	// CoordinatorEpoch is sent with markers. It must be higher than at any earlier start.
 	CoordinatorEpoch int32
-	// RaiseEpochAbove returns an epoch that is higher than all earlier ones, and than seen. With it, CoordinatorEpoch may go
-	// back in a restore. It must fail if the node has been deposed. If it is nil, the epoch is only incremented in memory.
+	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. If it
+	// is set, CoordinatorEpoch may be too low after a restore. It must fail if the node is no longer the leader of its quorum. If
+	// it is nil, the epoch is only incremented in memory.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	// PreviousEpoch is the latest coordinator epoch that was stored before this start; 0: unknown. A marker with a later
 	// epoch proves a restore.
 	PreviousEpoch int32
 	// RestoredUntil is the time up to which a restored log is complete; zero: unknown.
 	RestoredUntil time.Time
-	// RestoredIsLatest means that the restored log is that of a stopped quorum, and no backup. The mirror's known copies
-	// are then older than its offsets, whatever their times say.
+	// RestoredIsLatest means that the restored log comes from a stopped quorum, and not from a backup. The offsets that kcoord is
+	// known to have copied to the broker are then older than those in the log, whatever their timestamps say.
 	RestoredIsLatest bool
 	// Failover is true if the node takes over in a running quorum. Then its log is complete.
 	Failover bool
 	// SessionsFrom is the earliest time at which the sessions of stored members start.
 	SessionsFrom time.Time
 
-	// Cluster opens connections to the brokers' own coordinators. With it, groups and transactional ids that only the
-	// brokers have stay there. If it is nil, the node owns all names. The node calls disconnect when it closes.
+	// Cluster opens connections to the brokers' own coordinators. If it is set, groups and transactional ids that exist only at
+	// the brokers stay there. If it is nil, the node owns all groups and transactional ids. The node calls disconnect when it
+	// closes.
 	Cluster func() (s cluster.Sender, disconnect func())
-	// BrokerGroups and BrokerTxns match the new names that are left to the broker. They may be nil.
+	// BrokerGroups and BrokerTxns match the new groups and transactional ids that the broker shall coordinate. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
-	// CheckVerification reports whether the brokers verify transactions with kcoord. It fails if they must, but cannot. It
-	// may be nil.
+	// CheckVerification reports whether the brokers ask kcoord to verify transactional writes. It fails if the brokers must ask
+	// kcoord, but cannot. It may be nil.
 	CheckVerification func() (isKcoords bool, err error)
-	// CheckOffsetsReplicas fails if the brokers could send a group's clients past kcoord. No group is taken then. It may be nil.
+	// CheckOffsetsReplicas fails if the brokers could direct a group's clients to a coordinator that bypasses kcoord. While it
+	// fails, kcoord takes no group from the broker. It may be nil.
 	CheckOffsetsReplicas func() error
-	// Watch gives the broker's groups a history and a lag, too. It needs Cluster.
+	// Watch makes the node also record the history and the lag of the groups that the broker coordinates. It needs Cluster.
 	Watch bool
-	// WatchOnly implies Watch. It leaves all names to the broker, and turns the mirror off. Open then refuses a log that has
-	// groups or transactional ids.
+	// WatchOnly implies Watch. It leaves all groups and transactional ids to the broker, and copies no offsets there. Open then
+	// refuses a log that has groups or transactional ids.
 	WatchOnly bool
 
 	// Space is the disk of the Backend. While it is full, commits get ErrLoading. It may be nil.
@@ -293,8 +296,8 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 	})
 }
 
-// fire waits while the disk is blocked, because most timers write: see package room. Afterwards, clients get time to
-// repeat their refused requests, which have renewed no session.
+// fire fires the due timers of shard i. It waits while a lack of disk space blocks writes, because most timers write: see package
+// room. It then waits a little longer, so that clients can repeat the refused requests that should have renewed their sessions.
 func (n *Node) fire(i int) {
 	const grace = 6 * time.Second // longer than the libraries' default back-offs
 	for n.o.Space.WasBlocked(grace) {

@@ -25,7 +25,8 @@ func (n *Node) openOwners() {
 	n.LeaveToBroker(n.o.BrokerGroups, n.o.BrokerTxns)
 }
 
-// awaitOwner sends a request again that a shard has put off.
+// awaitOwner waits until the owner of a group or transactional id is settled, and then offers a request to its shard again. why
+// is the error with which the shard has deferred the request.
 func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s shards.Shard[Req, Rec, Resp, Eff], name entity.Name, why error, req Req, reply func(Resp, error)) {
 	var none Resp
 	n.preferIfHeld(name, why)
@@ -39,8 +40,9 @@ func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s shards.Shard[Req, Rec, Resp,
 	}
 }
 
-// isOfProduce reports whether a request checks a Produce. That arrives at the leader of its partition, which cannot say
-// whether the brokers have a hidden id. But kcoord does not have the id, so only a broker can have started the producer.
+// isOfProduce reports whether a request verifies a Produce. This matters if kcoord's account may not describe the transactional
+// id. A Produce arrives at the leader of its partition, which cannot say whether the brokers have that id. But kcoord does not
+// have the id, so only a broker can have started the producer.
 func isOfProduce(req any) bool {
 	switch req.(type) {
 	case txn.BeginWrite, txn.AddImplicit:
@@ -49,14 +51,15 @@ func isOfProduce(req any) bool {
 	return false
 }
 
-// preferIfHeld lets a restored name that is in use overtake the others.
+// preferIfHeld gives priority to a group or transactional id whose request is held. After a restore, it is then compared with the
+// broker before those that nobody uses.
 func (n *Node) preferIfHeld(name entity.Name, why error) {
 	if errors.Is(why, ownership.ErrHeld) {
 		n.owners.Prefer(name)
 	}
 }
 
-// LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Names that are in use keep their owner.
+// LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Groups and transactional ids that are in use keep their owner.
 func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) {
 	if n.o.WatchOnly {
 		groups, txns = anyName, anyName
@@ -66,12 +69,15 @@ func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) {
 
 var anyName = regexp.MustCompile("")
 
-// CheckOwners returns nil if the broker can own names, and otherwise why the node owns all.
+// CheckOwners returns nil if the broker can own groups and transactional ids. Otherwise the error says why the node owns all of
+// them.
 func (n *Node) CheckOwners() error { return n.owners.Check() }
 
-// Has is a quick hint that kcoord owns a name. It reads nothing and does not allocate. If it is false, ask Owner.
+// Has is a quick hint that kcoord owns a group or transactional id. It reads nothing from disk and does not allocate. If it
+// returns false, ask Owner.
 //
-// It cannot share a lock with the request itself: in between, a handler may ask the broker for rights and topics.
+// This check and the request itself cannot run under one lock, because a handler may ask the broker for rights and topics in
+// between.
 func (n *Node) Has(name entity.Name) bool {
 	switch {
 	case !n.owners.Covers(name):
@@ -82,13 +88,14 @@ func (n *Node) Has(name entity.Name) bool {
 	return n.groups.Of(name.ID).Owns(name.ID)
 }
 
-// Owner returns the owner of a name. It waits for the broker and for a move, at most five seconds. If it cannot tell, the
-// error is ErrNotCoordinator or ErrLoading.
+// Owner returns whether kcoord or the broker owns a group or transactional id. It waits at most five seconds for the broker's
+// answer, or for a running change of the owner. If it cannot tell, the error is ErrNotCoordinator or ErrLoading.
 func (n *Node) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
 	return n.owners.Owner(ctx, q)
 }
 
-// Owners is Owner for several names at the same time. Instead of an error, the owner is ownership.Nobody.
+// Owners is like Owner, but asks several questions at the same time. Where Owner would fail, the answer has the owner
+// ownership.Nobody.
 func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
 	answers := n.owners.Owners(ctx, questions)
 	for i, q := range questions {
@@ -105,12 +112,13 @@ func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []own
 	return answers
 }
 
-// Inspect returns what the node knows about the owner of a name. It asks no broker, and waits for no move.
+// Inspect returns what the node knows about the owner of a group or transactional id. It does not ask the broker, and does not
+// wait for a running change of the owner.
 func (n *Node) Inspect(ctx context.Context, name entity.Name) (ownership.Status, error) {
 	return n.owners.Inspect(ctx, name)
 }
 
-// Moves returns the unfinished moves.
+// Moves returns the unfinished moves of groups and transactional ids between kcoord and the broker.
 func (n *Node) Moves() []ownership.Moving { return n.owners.Moves() }
 
 // Cluster returns the client for the brokers' own coordinators, or nil without Options.Cluster.
@@ -121,8 +129,8 @@ func (n *Node) Cluster() cluster.Brokers {
 	return n.owners.Cluster
 }
 
-// ownedShards implements owners.Shards. Owners do not depend on the comparison with the brokers, so it does not wait for
-// that.
+// ownedShards implements owners.Shards. Unlike transactions, its requests do not wait until the node has compared its log with
+// the brokers, because the owners do not depend on that.
 type ownedShards struct{ n *Node }
 
 func (o ownedShards) Offer(name entity.Name, req ownership.Request, reply func(any, error)) (why error) {

@@ -9,10 +9,10 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// StoredRecords visits Kafka's records of a name like storage.Log.Load, even in quarantine. It sees all writes that were
-// acknowledged before the call. The function visit runs without the shard's lock.
+// StoredRecords visits the Kafka records of a group or transactional id like storage.Log.Load, even if it is in quarantine. It
+// sees all writes that were acknowledged before the call. The function visit runs without the shard's lock.
 //
-// StoredRecords asks no broker. It returns ErrAtBroker only if the node already knows that the broker owns the name.
+// StoredRecords asks no broker. It returns ErrAtBroker only if the node already knows that the broker is the owner.
 func (n *Node) StoredRecords(ctx context.Context, name entity.Name, visit func(storage.Offset, storage.Record) error) error {
 	// The reply also proves that this node still leads its quorum.
 	status, err := n.Inspect(ctx, name)

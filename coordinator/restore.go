@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// handleRestore acts on the note that a restore or a recovery has left.
+// handleRestore calls beginAfterRestore if a restore or a recovery has marked the backend as restored. Then it removes the mark.
 func (n *Node) handleRestore() error {
 	r, can := n.o.Backend.(storage.Restorer)
 	if !can {
@@ -39,7 +39,7 @@ func (n *Node) RetireProducers(reason string) error { return n.comparison.Retire
 // InDoubt is an open transaction whose decision may have been lost in a restore.
 type InDoubt = compare.InDoubt
 
-// DoubtSearch is what the brokers show after a restore.
+// DoubtSearch is the result of asking the brokers for transactions in doubt after a restore.
 type DoubtSearch = compare.Search
 
 // Doubts finds and ends the transactions in doubt. Package compare describes its methods.
@@ -53,8 +53,8 @@ type Doubts interface {
 // Doubts returns the part of the node that knows the transactions in doubt.
 func (n *Node) Doubts() Doubts { return n.comparison }
 
-// beginAfterRestore makes sure that nothing in a restored log is taken for current. It runs before the shards open, and may
-// be repeated after a crash.
+// beginAfterRestore makes sure that the node does not mistake anything in a restored log for the current state. It runs before
+// the shards open, and may be repeated after a crash.
 func (n *Node) beginAfterRestore() error {
 	if n.o.Cluster != nil {
 		groups, err := n.markRestored(0, len(n.groups))
@@ -77,7 +77,8 @@ func (n *Node) beginAfterRestore() error {
 	return n.RetireProducers("the data folder was restored or recovered")
 }
 
-// markRestored holds all names of some shards until they are compared with the broker, and returns their number.
+// markRestored marks all groups or transactional ids of some shards as restored, and returns their number. Requests for each of
+// them then wait until it has been compared with the broker.
 func (n *Node) markRestored(first storage.ShardID, count int) (names int, err error) {
 	for i := range storage.ShardID(count) {
 		marked, err := restored.Mark(n.o.Backend, first+i, n.o.RestoredUntil, n.o.RestoredIsLatest, n.Versions.NoteMoves)
@@ -107,8 +108,9 @@ func (n *Node) removeRestoredMembers() error {
 	return nil
 }
 
-// letRejoin replaces the error that ends a member of a consumer group if its group is missing, or has another type. A
-// restored log may be older than the group. The member then joins again, and creates it.
+// letRejoin wraps the reply to the heartbeat of an existing member of a consumer group. It replaces GROUP_ID_NOT_FOUND, which
+// would stop the client, by UNKNOWN_MEMBER_ID. The group can be missing or have another type because a restored log is older than
+// the group. The member then joins again, and creates the group.
 func letRejoin(req group.Request, reply func(group.Response, error)) func(group.Response, error) {
 	if r, is := req.(group.ConsumerHeartbeat); !is || r.MemberEpoch <= 0 {
 		return reply
@@ -121,7 +123,7 @@ func letRejoin(req group.Request, reply func(group.Response, error)) func(group.
 	}
 }
 
-// withRestores adds the phase of restored names to both movers.
+// withRestores wraps the movers of groups and of transactional ids, so that they also compare restored ones with the broker.
 func (n *Node) withRestores(m owners.Moves) owners.Moves {
 	c := &restored.Comparer{Options: restored.Options{
 		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Txn: n.awaitStoredTxn, Group: n.groups.Ask, AwaitTopics: n.topics.Await,

@@ -114,8 +114,8 @@ func (q *retryQueue) close() {
 	}
 }
 
-// txnWithRetry sends a request, and sends it again while the previous transaction is not complete. A write also
-// waits for the end of a drain, whatever its time limit, because refusals would use up the producer's retries.
+// txnWithRetry sends a request, and sends it again while the previous transaction is not complete. While DrainWrites holds back
+// writes, a write waits even beyond the time until, because refusals would use up the producer's retries.
 func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Response, error)) {
 	id, _ := req.Entity()
 	wakeups := n.retries.wakeupsOf(id).Load()

@@ -19,9 +19,9 @@ import (
 
 var scanBatches = sync.Pool{New: func() any { return &group.ScanBatch{} }}
 
-// ScanGroups visits each group of a shard once, in any order. It neither loads nor uses a group, so it evicts none. It
-// sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are
-// valid only during visit, which runs without the shard's lock.
+// ScanGroups visits each group of a shard once, in any order. It loads no group and marks none as used, so it causes no eviction.
+// It sees all commits that were acknowledged before the call, and may see some that are not durable yet. The offsets are valid
+// only during visit, which runs without the shard's lock.
 func (n *Node) ScanGroups(shard int, visit func(group.Scanned)) error {
 	s := n.groups[shard]
 	if err := s.Open(); err != nil {
@@ -72,12 +72,12 @@ func (n *Node) scan(shard int, resident, stored []string, visit func(group.Scann
 // OffsetsRetention returns the setting offsets.retention.minutes.
 func (n *Node) OffsetsRetention() time.Duration { return n.groupConfig.Load().Retention }
 
-// UnusualGroups returns the groups of both owners whose history may have a recent reset, or many recent rebalances.
+// UnusualGroups returns the groups, of kcoord or of the broker, whose history may have a recent reset or many recent rebalances.
 func (n *Node) UnusualGroups(ctx context.Context) ([]string, error) {
 	return n.history.Unusual(ctx, true)
 }
 
-// OftenRebalancedGroups returns the groups of both owners whose history has many recent rebalances.
+// OftenRebalancedGroups returns the groups, of kcoord or of the broker, whose history has many recent rebalances.
 func (n *Node) OftenRebalancedGroups(ctx context.Context) ([]string, error) {
 	return n.history.Unusual(ctx, false)
 }

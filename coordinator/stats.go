@@ -101,7 +101,7 @@ func (n *Node) Stats() Stats {
 // OpenedAt returns when Open was called. In a quorum, that is the start of the term.
 func (n *Node) OpenedAt() time.Time { return n.openedAt }
 
-// Opened returns how many shards of groups were opened at least once. It waits while any shard hangs, also one of
+// Opened returns how many shards of groups were opened at least once. It blocks while any shard hangs, even a shard of
 // transactional ids.
 func (n *Node) Opened() (opened, all int) {
 	for _, sh := range n.txns {

@@ -21,7 +21,8 @@ type TxnCommit struct {
 	// If Implicit is true, the request also adds the group to the transaction (KIP-890, from version 5 on). Clients
 	// with earlier versions must have added the group before.
 	Implicit bool
-	// The field Control is true if the connection has also carried control requests of the transactional id.
+	// The field Control is true if the connection has also carried control requests of the transactional id, such as
+	// InitProducerId or EndTxn.
 	Control bool
 }
 

@@ -9,12 +9,13 @@ import (
 )
 
 const (
-	// unservedFor is how long a refusal is reported. A client that has ended does not repeat its request.
+	// unservedFor is how long a refused client stays in the report. A client that has exited does not repeat its request.
 	unservedFor = 10 * time.Minute
 	maxUnserved = 100
 )
 
-// unserved remembers the names whose clients were refused, because the finalized version lacks their protocol. The zero value is empty.
+// unserved remembers the groups or transactional ids whose clients were refused, because the finalized metadata.version does not
+// support their protocol. The zero value is empty.
 type unserved struct {
 	mu     sync.Mutex
 	latest map[string]time.Time
@@ -38,7 +39,8 @@ func (u *unserved) remove(name string) {
 	delete(u.latest, name)
 }
 
-// names returns the names, sorted. It forgets all if their protocol is served again.
+// names returns the remembered groups or transactional ids, sorted. If isServed is true, their protocol is supported again, and
+// names forgets them all.
 func (u *unserved) names(isServed bool) []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -95,8 +95,8 @@ func (n *Node) checkServed(req group.Request) error {
 	return nil
 }
 
-// Unserved returns the groups and transactional ids whose clients were refused lately, because the finalized version lacks
-// their protocol.
+// Unserved returns the groups and transactional ids whose clients were refused recently, because the finalized metadata.version
+// does not support their protocol.
 func (n *Node) Unserved() (groups, ids []string) {
 	return n.unservedGroups.names(n.Versions.CheckConsumerGroups() == nil),
 		n.unservedIDs.names(n.Versions.Finalized().Writes().Transaction != metadataversion.None)

@@ -11,7 +11,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Watcher returns the part that follows the broker's groups. It is nil without Options.Watch, and its methods accept that.
+// Watcher returns the part that follows the broker's groups. It is nil without Options.Watch, and its methods accept a nil
+// receiver.
 func (n *Node) Watcher() *watcher.Watcher { return n.watcher }
 
 func (n *Node) startWatcher() {

@@ -13,8 +13,8 @@ type workers struct {
 	closed  bool
 }
 
-// maxIdleWorkers limits the goroutines that are kept. A new one would have to grow its stack several times, which costs
-// about as much as its work.
+// maxIdleWorkers limits the idle goroutines that are kept for reuse. A new goroutine would have to grow its stack several times,
+// which costs about as much as its work.
 const maxIdleWorkers = 64
 
 // job is the first function of a worker.

@@ -71,7 +71,7 @@ func (c Change) String() string {
 	return c.Record.String() + " " + what
 }
 
-// incompatibility explains why earlier versions cannot handle the change. It is empty if they can.
+// incompatibility explains why earlier versions cannot handle the change. It returns "" if they can.
 func (c Change) incompatibility(before *state) string {
 	switch {
 	case c.Kind == Reads:

@@ -27,9 +27,10 @@ func printKey(s string) string  { return table.Fit(table.Plain(s), keyWidth) }
 // Plan describes what a downgrade would do to the stored records.
 type Plan struct {
 	From, To Target
-	// Between contains the versions that are not backward compatible, above the version of To and up to that of From.
+	// Between lists the versions that are not backward compatible, among those above the version of To and up to the version of
+	// From.
 	Between []Version
-	// Via is the nearest release of Kafka that tolerates newer records. It is zero if the target's release does.
+	// Via is the nearest release of Kafka that tolerates newer records. It is zero if the target's own release tolerates them.
 	Via Release
 
 	Records, Rewritten, Deleted int64
@@ -42,7 +43,7 @@ type Plan struct {
 	ConsumerGroups        []string // sorted ids of these groups, as many as fit into maxGroupIDs
 }
 
-// Loss is one thing that records of one type lose.
+// Loss describes one kind of data, such as a field, that the records of one type lose in a downgrade.
 type Loss struct {
 	Log          Log
 	Type         int16 // the key's type; -1 if it cannot be read

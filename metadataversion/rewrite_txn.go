@@ -45,7 +45,8 @@ func (rw *Rewriter) transaction(dst []byte, key, value []byte) Result {
 func strip(v txnlog.Value, known Fields) Fields {
 	var lost Fields
 	if known&PreviousProducerID == 0 && v.PreviousProducerID != -1 {
-		// Kafka sets the field to the present producer id until the id changes. That value carries no information.
+		// Until the producer id changes, Kafka sets PreviousProducerID to the current producer id. Removing that value loses
+		// nothing.
 		lost, v.PreviousProducerID = lost|fieldIf(v.PreviousProducerID != v.ProducerID, PreviousProducerID), -1
 	}
 	if known&NextProducerID == 0 && v.NextProducerID != -1 {

@@ -57,7 +57,7 @@ func summarize(losses []Loss) string {
 	if len(names) == 0 {
 		return what
 	}
-	// Each loss lists only some of its names, so the size of the union may be unknown.
+	// Each loss lists only some of its groups or transactional ids, so their total number may be unknown.
 	all := Loss{Entities: max(entities, len(names)), MoreEntities: !isComplete && (len(losses) > 1 || losses[0].MoreEntities)}
 	return what + all.entities(losses[0].noun()) + ": " + table.List(names, all.Entities, maxSummarized, printName)
 }

@@ -24,7 +24,8 @@ type Config struct {
 	// such setting.
 	LegacyTxnCommit   LegacyPolicy
 	LegacyTxnCommitOf map[string]LegacyPolicy
-	// LegacyTxnCommitPatterns applies to the groups that LegacyTxnCommitOf lacks. The first match counts.
+	// LegacyTxnCommitPatterns sets the policy of the groups that are not in LegacyTxnCommitOf. The first pattern that matches
+	// counts.
 	LegacyTxnCommitPatterns []membercheck.Pattern[LegacyPolicy]
 
 	Consumer ConsumerConfig // group.consumer.*

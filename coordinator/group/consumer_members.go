@@ -27,7 +27,8 @@ func (e *entry) consumer() *consumer.Group {
 
 func (*consumerMembers) Kind() groupKind { return kindConsumer }
 
-// isOff reports whether consumer groups are turned off. Classic members must then try again.
+// isOff reports whether the group has members while consumer groups are turned off. Its classic members must then retry their
+// requests.
 func (c *consumerMembers) isOff() bool { return !c.m.cfg.Consumer.Enabled && !c.Empty() }
 
 func (c *consumerMembers) Join(tok machine.Token, r Join, out *output) {
@@ -175,7 +176,8 @@ func (m *Machine) fireConsumer(out *output) {
 	}
 }
 
-// thaw restarts the timers after consumer groups were turned on again. Their members could not renew their sessions.
+// thaw restarts the members' timers after consumer groups were turned on again. The members could not renew their sessions while
+// consumer groups were off.
 func (m *Machine) thaw() {
 	m.mustThaw = false
 	if m.consumers.Timers.Len() == 0 {

@@ -30,14 +30,15 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 // must not block. It returns nil while the topics are not known.
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
-// ShareSilence sets the function that reports whether no broker answers. Consumers then get no offsets, as in a held group.
+// ShareSilence sets the function that reports whether all brokers have stopped answering. While it returns true, consumers get no
+// offsets, as in a group whose offsets are held (see package membercheck).
 func (m *Machine) ShareSilence(isSilent func() bool) {
 	m.consumers.OffsetsWait = func(id string) bool { return isSilent() || m.heldBy(m.dir.Find(id)) != nil }
 }
 
-// ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records.
-// Consumer groups then skip the epochs that the log may lack. Classic groups need not, because their members get new
-// random ids.
+// ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records. If so,
+// consumer groups skip the epochs that the removed records may have used. Classic groups skip nothing, because their members get
+// new random ids.
 func (m *Machine) ShareRestored(was func() bool) { m.consumers.WasRestored = was }
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the
@@ -53,7 +54,7 @@ type ConsumerHeartbeat struct {
 // a ResolveRegex.
 type ConsumerReply = consumer.Reply
 
-// ResolveRegex brings the topics that match some of a group's regular expressions. The response is a Done.
+// ResolveRegex delivers the topics that match some of a group's regular expressions. The response is a Done.
 type ResolveRegex struct {
 	Group   string
 	Topics  map[string][]string // names by regular expression
@@ -61,8 +62,8 @@ type ResolveRegex struct {
 	TooSlow []string            // expressions whose matching has timed out
 }
 
-// Assign is an effect that asks for a large assignment. The caller calls Run outside the shard's lock, and sends the
-// result to the machine. If it does not, a later step asks again.
+// Assign is an effect that asks the caller to compute a large assignment. The caller calls Run outside the shard's lock, and
+// sends the result to the machine. If no result arrives, a later step asks again.
 type Assign = consumer.Job
 
 // Assigned brings the result of an Assign. The response is a Done.

@@ -28,7 +28,8 @@ func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	return deleted
 }
 
-// dropPrivate deletes the private records that can outlast a group, or precede it.
+// dropPrivate deletes kcoord's own records about a group's set-aside offsets and refused commits. These records can exist even if
+// the group does not.
 func (m *Machine) dropPrivate(e *entry, out *output) {
 	e.dropSetAside(out)
 	e.dropRefused(out)

@@ -50,7 +50,7 @@ type resident struct {
 	committer history.Committer // of the latest commit for which a habit has asked for an event
 }
 
-// notResident must not be changed: see residentEntry.
+// notResident is the empty value that the entries of all groups not in memory share. It must not be changed: see residentEntry.
 var notResident resident
 
 // residentEntry returns the entry of a group that is in memory or is being loaded.
@@ -134,7 +134,8 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 
 // resize updates the memory size of an entry and its group.
 func (m *Machine) resize(e *entry, g *state.Group) {
-	// Eviction does not free the entry of a stored group. It frees the empty classic or consumer group.
+	// Sizes in bytes. Only memory that an eviction frees counts: the empty classic or consumer group does, but the entry of a
+	// stored group does not.
 	const inMemory, unstored, emptyGroup = 160, 160, 370
 	size := inMemory + len(e.id) + e.own.Size() + e.refusals.Size()
 	if g != nil {
@@ -162,7 +163,8 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.restoreHabits(e)
 }
 
-// KeepLoaded counts a load as a use, because the group's next request is near. It must not be called during a step.
+// KeepLoaded marks a group that was just loaded as used, because a request for it is expected soon. It must not be called during
+// a step.
 func (m *Machine) KeepLoaded(id string) { m.used(m.dir.Find(id)) }
 
 // idle reports whether the group may be evicted.

@@ -40,8 +40,8 @@
 //
 // # History
 //
-// After a handler has decided, Machine compares the step's records with the hard state, and adds a record for each exact
-// event (package history). So an event is durable together with its change. Machine never reads these records. Ordinary
+// After a handler has decided, Machine compares the step's records with the hard state, and adds a record for each history
+// event (see package history). So an event is durable together with its change. Machine never reads these records. Ordinary
 // commits add none: the caller samples them.
 //
 // # Differences from Kafka

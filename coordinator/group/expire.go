@@ -6,11 +6,12 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
-// moveGrace is the time by which a move puts off a retention check of its group.
+// moveGrace is how long a group's retention check is postponed while the group moves between kcoord and the broker.
 const moveGrace = time.Minute
 
-// checkPatience is how long a Check may take before it is sent again, because its group could not be loaded. A Check that
-// is repeated too early loads the group that the first one has deleted, and that load must fold the shard's whole tail.
+// checkPatience is how long the machine waits for a Check before it sends the Check again, in case the group could not be loaded.
+// A repetition that comes too early loads a group that the first Check has deleted. That load is slow, because it must first copy
+// all recent records of the shard's log to the key table.
 const checkPatience = 30 * time.Second
 
 // Check is a request to delete the expired offsets of a group, and the group if it has expired. The response is a
@@ -23,8 +24,8 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
-// ShareCalendar sets the function that returns the time until a retention time has certainly reached its end. After a jump of
-// the clock, that can be later than the date suggests. Like the time, it is an input of the machine.
+// ShareCalendar sets the function that returns how long it takes until a retention time has certainly passed. After a jump of the
+// clock, that can be longer than the end date suggests. Like the current time, the function's result is an input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }

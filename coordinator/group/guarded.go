@@ -7,12 +7,15 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// This file applies the member check to the broker's guarded groups. Package ownership says which these are.
+// This file checks that transactional commits name a current member, for the guarded groups: groups that the broker coordinates,
+// but whose commits kcoord still checks. Package ownership says which groups are guarded.
 
-// GuardedCommit checks a commit that names no current member, before the broker gets it. The response is a TxnCommitted.
+// GuardedCommit checks a transactional commit that names no current member, before kcoord forwards the commit to the broker. The
+// response is a TxnCommitted.
 type GuardedCommit struct {
 	TxnCommit
-	// Committed has the group's offsets at the broker. If it is nil, a denial is only reported. The caller then fetches the offsets, and asks again.
+	// Committed holds the group's offsets at the broker. If it is nil, the machine reports a denial, but does not store it. The
+	// caller then fetches the offsets, and asks again.
 	Committed map[entity.TopicPartition]int64
 }
 
@@ -65,7 +68,8 @@ func (m *Machine) followGuarded(e *entry, r membercheck.Follow, out *output) Don
 	return Done{}
 }
 
-// noteGuardedPassage notes a commit that the broker has accepted. kcoord may not see the end of its transaction.
+// noteGuardedPassage records a transactional commit that the broker has accepted for a guarded group. It does not wait for the
+// end of the transaction, because kcoord may never see that.
 func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage, out *output) {
 	if p.By.TransactionalID == "" {
 		return
@@ -82,7 +86,7 @@ func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage, out *output) 
 	}
 }
 
-// guardedRefusals returns the stored refusals from the time at the broker, or nil.
+// guardedRefusals returns the encoded record of the commits that kcoord refused while the broker coordinated the group, or nil.
 func (e *entry) guardedRefusals() []byte {
 	if value := e.own.Record(ownership.Guard); string(value) != membercheck.NoRefusals {
 		return value

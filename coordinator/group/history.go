@@ -22,8 +22,9 @@ func (m *Machine) Opened(end storage.Offset) {
 // the machine. The function returns zero for an unknown topic.
 func (m *Machine) ShareTopicIDs(id func(topic string) [16]byte) { m.topicID = id }
 
-// ShareShortage sets the functions that report a lack of disk space. While it is short, events leave out the metadata of
-// offsets, so that a deletion frees more than it takes. While the disk is blocked, heartbeats only renew sessions.
+// ShareShortage sets the functions that report a lack of disk space. While isShort returns true, history events omit the metadata
+// of offsets, so that a deletion frees more space than its event takes. While isBlocked returns true, heartbeats only renew
+// sessions.
 func (m *Machine) ShareShortage(isShort, isBlocked func() bool) {
 	m.isShort, m.isBlocked = isShort, isBlocked
 }
@@ -50,7 +51,7 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 }
 
-// rememberChanges writes an event for any step that changes offsets, or moves or deletes the group.
+// rememberChanges writes a history event for any step that changes offsets, changes the group's owner, or deletes the group.
 func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	ev := history.Event{Kind: history.Reset, Changes: changesOf(m.hard.Group(e.id), out.Records)}
 	if !slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return c.After.Offset != history.None }) {
@@ -123,7 +124,8 @@ func (m *Machine) writeEvent(id string, ev history.Event, add func(entity.Name, 
 	out.Effect(written)
 }
 
-// addTopicIDs completes positions, so that a restore can recognize a topic that was created again.
+// addTopicIDs fills in the missing topic ids of the changes, so that a restore can recognize a topic that was deleted and created
+// again.
 func (m *Machine) addTopicIDs(all []history.Change) {
 	var id [16]byte
 	for i := range all {
@@ -145,8 +147,9 @@ func (m *Machine) markUnsampled(e *entry) {
 	}
 }
 
-// resample marks a group at its first load if it has committed recently. The previous machine may have ended before the
-// group's last commits were sampled. The first retention check loads all groups.
+// resample schedules a history sample of a group's offsets if the group is loaded for the first time and has committed recently.
+// The shard's previous machine may have ended before it sampled the last commits. No group is missed, because the first retention
+// check loads all groups.
 func (m *Machine) resample(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && !e.wasLoaded && m.cfg.History {
 		recently := m.now.Add(-time.Hour)
@@ -170,8 +173,8 @@ func (m *Machine) Unsampled() (ids []string) {
 	return ids
 }
 
-// Sample appends a group's committed offsets as the positions After. They may not be durable yet. The second result is
-// false if the group exists, but is not in memory. Sample does not count as a use of the group.
+// Sample appends one Change for each committed offset of a group, with the offset in the field After. The offsets may not be
+// durable yet. The second result is false if the group exists, but is not in memory. Sample does not count as a use of the group.
 func (m *Machine) Sample(id string, all []history.Change) (_ []history.Change, ok bool) {
 	if e := m.dir.Find(id); e != nil && !e.InMemory {
 		return all, !e.exists()

@@ -44,7 +44,8 @@ type txnSender struct {
 	group string
 }
 
-// follow gives the records of a commit their habits. It returns the causes for an event.
+// follow updates the history.Habit in each record of a commit, which tracks how the partition is usually committed. It returns
+// the reasons why the commit needs a history event, or 0 for an ordinary commit.
 func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (causes history.Cause) {
 	g := m.hard.Group(e.id)
 	c.At = m.now
@@ -109,7 +110,8 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	m.writeCommit(e.id, ev, out)
 }
 
-// writeCommit writes the event of a commit, unless it has no changes. Only a Reset has its kind already.
+// writeCommit writes the history event of a commit, unless the event has no changes. It sets the event's kind, unless the caller
+// has set it to Reset.
 func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
 	if ev.Kind != history.Reset { // an application may change its own metadata
 		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
@@ -136,7 +138,8 @@ func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
 
 func isForward(c history.Change) bool { return c.After.Offset > c.Before.Offset }
 
-// rememberTxnCommit writes an event for a refusal. Otherwise it keeps the sender for rememberMarker.
+// rememberTxnCommit writes a history event if a transactional commit was refused. Otherwise it stores the commit's sender for
+// rememberMarker.
 func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit, out *output) {
 	if !m.cfg.History {
 		return
@@ -158,7 +161,8 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
 }
 
-// successor returns the member that now has a partition of a former member's commit. It is zero if there is none, as during a rebalance.
+// successor returns the member that now owns one of the partitions in the commit r, whose sender is no longer a member. The
+// result is zero if there is no such owner, as during a rebalance.
 func (m *Machine) successor(r TxnCommit) history.Actor {
 	e := m.dir.Find(r.Group)
 	if r.MemberID == "" || e.members == nil || e.members.Empty() {
@@ -188,7 +192,8 @@ func (m *Machine) successor(r TxnCommit) history.Actor {
 	return history.Actor{}
 }
 
-// followTxnCommit gives pending offsets their habits. So an aborted transaction leaves no trace in them.
+// followTxnCommit is like follow, for a transactional commit. Only the pending offsets get the updated habits, so an aborted
+// transaction does not change the habits of the committed offsets.
 func (m *Machine) followTxnCommit(e *entry, r TxnCommit, recs []state.Record) {
 	if !m.cfg.History {
 		return

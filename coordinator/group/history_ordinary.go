@@ -8,13 +8,14 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// A history.Habit knows only its own partition, and only since the group was loaded. So it asks for an event after each start, in
-// a young group, and for a partition that some commits have left out. This file judges such a commit as a whole.
+// A history.Habit tracks the commits of one partition, and only since the group was loaded. So it reports some ordinary commits
+// as unusual: after each start of kcoord, in a new group, and for a partition that some commits have omitted. This file looks at
+// all partitions of such a commit together, to decide whether it needs an event.
 
 // maxReconnectPause is the longest time between a partition's commits before and after a reconnect.
 const maxReconnectPause = time.Minute
 
-// isOrdinary reports whether a commit that moves no offset back continues a consumer's work.
+// isOrdinary reports whether a commit looks like the normal progress of a consumer. The commit must not lower any offset.
 func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) bool {
 	g, by := m.hard.Group(e.id), c.By
 	var previous time.Time // the latest commit of any of these partitions
@@ -37,13 +38,15 @@ func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) b
 		isKnown = isKnown || isMoved && last.Habit.IsOf(by)
 		predatesStart = predatesStart && isOld
 	}
-	// A start forgets the senders. So a tool that comes directly afterwards passes as the consumer, unless its step is large.
-	// After a rebalance, the sender may be a new member, which can have passed deleted records.
+	// kcoord forgets the senders of commits when it restarts. So a tool that commits right after a restart is mistaken for the
+	// consumer, unless it advances an offset far. This exception ends with a rebalance, because a new member may have skipped
+	// deleted records.
 	followsStart := predatesStart && !e.hasRebalanced && !previous.IsZero() && m.now.Sub(previous).Abs() <= history.MaxStartPause
 	return isKnown || followsStart || !c.HadMembers && m.followReconnect(g, e.committer, by, recs)
 }
 
-// presumeSender makes the sender of an ordinary commit the committer of the partitions that have not moved since the start.
+// presumeSender records the sender of an ordinary commit as the usual committer of those partitions whose stored offsets are from
+// before the shard opened.
 func (m *Machine) presumeSender(g *state.Group, by history.Committer, recs []state.Record) {
 	for i := range recs {
 		if committedOffset(g, &recs[i]).At < m.openedAt {
@@ -52,7 +55,8 @@ func (m *Machine) presumeSender(g *state.Group, by history.Committer, recs []sta
 	}
 }
 
-// goesOn reports whether an offset moves like a consumer's. The argument wasLeftOut means that a later commit has lacked the partition.
+// goesOn reports whether the change from offset last to offset next looks like a consumer's progress. wasLeftOut means that a
+// commit after last has omitted this partition.
 func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) bool {
 	dropsEpoch := last.LeaderEpoch >= 0 && next.LeaderEpoch < 0
 	dropsMetadata := last.Metadata != "" && next.Metadata == ""
@@ -73,8 +77,9 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 	return !history.IsJump(step, usual)
 }
 
-// followReconnect reports whether the sender of a commit is the earlier one on a new connection. If so, it inherits the habits.
-// A consumer that is no member is known only by its connection. Each condition keeps some tool from passing as that consumer.
+// followReconnect reports whether the committer by is the committer earlier on a new connection. If so, it transfers the group's
+// habits to the new committer. kcoord can identify a consumer that is not a group member only by its connection. Each condition
+// below prevents some admin tool from being mistaken for that consumer.
 func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer, recs []state.Record) bool {
 	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // a tool may reset one partition after the other
 		return false

@@ -8,12 +8,15 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// This file keeps a group's pace through an eviction and a start. Without it, a jump could not be told from an ordinary commit.
+// This file preserves a group's pace, which is how far its offsets usually advance, across an eviction and a restart. Without the
+// pace, the history could not tell a jump of an offset from an ordinary commit.
 
-// ShareSamples sets the decoder for the record of SamplesPrefix. Without it, the pace of each group is unknown after a start.
+// ShareSamples sets the function that decodes the record with a group's recent offset samples (see SamplesPrefix). Without this
+// function, the machine does not know after a restart how far a group's offsets usually advance.
 func (m *Machine) ShareSamples(read func(value []byte) []history.Event) { m.readSamples = read }
 
-// SamplesPrefix returns the key prefix of a further private record that the next load of a group should apply, or nil.
+// SamplesPrefix returns the key prefix of the record with a group's recent offset samples, if the next load of the group should
+// apply that record too. Otherwise it returns nil.
 func (m *Machine) SamplesPrefix(id string) []byte {
 	if e := m.dir.Find(id); e == nil || !e.Stored || e.wasLoaded || !m.cfg.History || m.readSamples == nil || len(id) > history.MaxID {
 		return nil
@@ -23,7 +26,8 @@ func (m *Machine) SamplesPrefix(id string) []byte {
 
 var samplesPrefix = history.RecentSamples.Prefix()
 
-// applySamples gives a group that is being loaded the smallest progress between its samples and its offsets as its pace.
+// applySamples estimates how far the offsets of a group usually advance, while the group is being loaded. For each partition, it
+// takes the smallest advance from one sample to the next, or from a sample to the committed offset.
 func (m *Machine) applySamples(rec *state.Record) {
 	if !bytes.HasPrefix(rec.Key, samplesPrefix) || m.readSamples == nil {
 		return
@@ -55,7 +59,8 @@ func (m *Machine) applySamples(rec *state.Record) {
 	}
 }
 
-// saveHabits keeps a summary of a group's habits for restoreHabits. Otherwise each eviction would cause an event.
+// saveHabits stores a summary of how a group usually commits, which restoreHabits reads after an eviction. Otherwise each
+// eviction would cause a history event.
 func (m *Machine) saveHabits(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && m.cfg.History {
 		e.habit = history.SharedHabit(g.Habits)

@@ -72,8 +72,8 @@ var (
 	_ machine.Shifter                                          = (*Machine)(nil)
 )
 
-// Counters counts events since the machine was created. Only Quarantined is not such a count: it is the number of
-// groups that are in quarantine now.
+// Counters counts events since the machine was created. Quarantined is an exception: it is the number of groups that are in
+// quarantine now.
 type Counters struct {
 	Rebalances     int64 // generations that got their assignments
 	Evicted        int64 // members that were removed because they were silent, or late to join or to sync

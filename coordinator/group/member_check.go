@@ -14,9 +14,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// This file keeps a group's way back after a refusal, so that no later commit skips records silently. Package membercheck decides.
+// When kcoord refuses a transactional commit, this file stores the offsets that the group had before (its "way back"), so that no
+// later commit skips records unnoticed. Package membercheck contains the rules.
 
-// MemberChecks adds the groups whose transactional commits name no current member. It must not be called during a step.
+// MemberChecks adds to the report the groups whose transactional commits name no current member. It must not be called during a
+// step.
 func (m *Machine) MemberChecks(report *membercheck.Report) {
 	m.checked.AddTo(report, m.listedTopic, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
 }
@@ -28,7 +30,7 @@ func (m *Machine) listedTopic(name string) (id [16]byte, exists bool) {
 	return t.ID, isListed || catalog == nil
 }
 
-// isInForce reports whether a refused topic still exists.
+// isInForce reports whether at least one topic of the refused commits still exists.
 func (m *Machine) isInForce(refused *membercheck.Record) bool {
 	return len(refused.WithoutEnded(m.listedTopic).Topics) > 0
 }
@@ -87,7 +89,8 @@ func (e *entry) dropRefused(out *output) {
 	}
 }
 
-// heldBy returns the record that holds a group's offsets, or nil.
+// heldBy returns the record of a group's refused commits if they currently keep its consumers from fetching offsets. Otherwise it
+// returns nil.
 func (m *Machine) heldBy(e *entry) *membercheck.Record {
 	if !e.hasRefused() {
 		return nil
@@ -98,7 +101,8 @@ func (m *Machine) heldBy(e *entry) *membercheck.Record {
 	return nil
 }
 
-// fetchUnlessHeld lets the consumers of a held group try again. They name their partitions, so a list of all offsets is answered.
+// fetchUnlessHeld is like fetch, but tells consumers to retry while refused commits hold the group's offsets. Consumers always
+// name their partitions, so a request for all offsets is still answered.
 func (m *Machine) fetchUnlessHeld(e *entry, r Fetch, out *output) *kmsg.OffsetFetchResponseGroup {
 	if isConsumer := len(r.Topics) > 0 && r.Memory != nil; isConsumer && m.heldBy(e) != nil {
 		return refuseFetch(r, coordinatorLoadInProgress)
@@ -106,7 +110,8 @@ func (m *Machine) fetchUnlessHeld(e *entry, r Fetch, out *output) *kmsg.OffsetFe
 	return m.fetch(e, r, out)
 }
 
-// allMembersWait reports whether a group is held, and none of its members has got an offset.
+// allMembersWait reports whether kcoord withholds a group's offsets from its consumers, and all members are still waiting for
+// their first offset.
 func (m *Machine) allMembersWait(e *entry) bool {
 	held := m.heldBy(e)
 	return held != nil && !slices.ContainsFunc(m.memberIDs(e), func(id string) bool { return !held.IsWaiting(id) })
@@ -121,7 +126,8 @@ func (m *Machine) memberIDs(e *entry) (ids []string) {
 	return ids
 }
 
-// mayBePlain is false for an offset that is known to come from a transaction. Stored offsets do not show that.
+// mayBePlain reports whether an offset may have been committed outside a transaction. Records do not store how an offset was
+// committed, so this is true for all offsets from before the shard opened.
 func (m *Machine) mayBePlain(e *entry, o state.Offset) bool {
 	return o.Offset >= 0 && o.At < max(e.plainEnd, m.openedAt)
 }
@@ -182,12 +188,13 @@ func (r TxnCommit) checkedProducer() membercheck.Producer {
 	return p
 }
 
-// wasRefused reports whether a commit comes from a refused producer, which may have gone past the refused records.
+// wasRefused reports whether a commit comes from a producer that had an earlier commit refused. Its application may have skipped
+// the records of that commit.
 func (e *entry) wasRefused(r TxnCommit) bool {
 	return e.hasRefused() && e.readRefused().IsRefused(r.TransactionalID, r.ProducerID, r.ProducerEpoch)
 }
 
-// noteTxnCommit follows the decision of mayTxnCommit.
+// noteTxnCommit records the decision of mayTxnCommit about a transactional commit.
 func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy LegacyCommit, out *output) {
 	switch {
 	case legacy != LegacyNot:
@@ -201,7 +208,8 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		m.noteStale(e, r, code)
 		return
 	}
-	// kcoord refuses each commit of a broker's transaction until the group has followed it to the broker. That move waits for the cure.
+	// If the broker coordinates the transaction, kcoord refuses each of its commits until the group has moved to the broker too.
+	// After earlier refusals, that move waits until an operator runs "kcoord groups cure".
 	awaitsCure := r.ProducerID < 0 && !e.isGuarded() && legacy != LegacyNot && e.hasRefused() && m.isInForce(e.readRefused())
 	if code == none && !awaitsCure {
 		return
@@ -240,7 +248,7 @@ func (m *Machine) warnOfLegacy(r TxnCommit, cause membercheck.Cause, out *output
 	}
 }
 
-// causeOf returns zero unless the commit was denied.
+// causeOf returns why the legacy policy has denied a commit, or zero if the commit was not denied.
 func (m *Machine) causeOf(id string, legacy LegacyCommit) membercheck.Cause {
 	switch {
 	case legacy != LegacyDenied:
@@ -251,14 +259,14 @@ func (m *Machine) causeOf(id string, legacy LegacyCommit) membercheck.Cause {
 	return membercheck.NotRestarted
 }
 
-// noteAccepted gets the records of each accepted commit.
+// noteAccepted tells the member check about the partitions of an accepted commit.
 func (m *Machine) noteAccepted(e *entry, recs []state.Record) {
 	for i := 0; i < len(recs) && m.checked.Has(e.id); i++ {
 		m.checked.NoteAccepted(e.id, entity.PartitionOf(recs[i].Topic, recs[i].Partition))
 	}
 }
 
-// notePassage follows the commits that pass through kcoord to a group of the broker.
+// notePassage tells the member check about the transactional commits that kcoord has forwarded to a group of the broker.
 func (m *Machine) notePassage(e *entry) {
 	switch seen := e.own.TxnCommits(); {
 	case !seen.WithoutMember.IsZero():
@@ -268,7 +276,7 @@ func (m *Machine) notePassage(e *entry) {
 	}
 }
 
-// noteReset gets the records of an operator's change.
+// noteReset adds the offsets that an operator has set to the group's record of refused commits, if it has one.
 func (m *Machine) noteReset(e *entry, recs []state.Record, out *output) {
 	if !e.hasRefused() {
 		return
@@ -282,7 +290,8 @@ func (m *Machine) noteReset(e *entry, recs []state.Record, out *output) {
 	m.writeRefused(e, refused, out)
 }
 
-// notePlainCommit gets the records of a commit outside a transaction. A consumer may commit its position when it stops.
+// notePlainCommit tells the member check about a commit outside a transaction. Such a commit can skip refused records, because a
+// consumer may commit its position when it stops.
 func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *output) {
 	m.noteAccepted(e, recs)
 	if !e.hasRefused() {
@@ -301,7 +310,8 @@ func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *
 	m.rememberPassed(e, passed, recs, withMember(m.sender.Actor, r.MemberID, r.Generation), out)
 }
 
-// noteMarker gets the marker of each transaction, before its offsets are committed.
+// noteMarker adds the offsets of a committed transaction to the groups' records of refused commits. It is called for each marker,
+// before the pending offsets take effect.
 func (m *Machine) noteMarker(r Marker, out *output) {
 	if !r.Commit {
 		return
@@ -322,7 +332,8 @@ type offsetKey struct {
 	entity.TopicPartition
 }
 
-// rememberPassed writes an event for the offsets of a commit that have passed the way back. It replaces their ordinary event.
+// rememberPassed writes a history event for the partitions in which a commit has gone beyond the offset from before a refused
+// commit. The commit's ordinary event then omits these partitions.
 func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs []state.Record, by history.Actor, out *output) {
 	if len(passed) == 0 || !m.cfg.History {
 		return
@@ -357,12 +368,14 @@ func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done 
 	return Done{}
 }
 
-// EndRefusals deletes the membercheck.Record of a group for a cure, if it still has this number of refusals. The response says whether it has.
+// EndRefusals deletes a group's record of refused commits, for the command "kcoord groups cure". It does so only if the record
+// still counts exactly Refusals refusals. The response is a bool that reports whether the count matched.
 type EndRefusals struct {
 	Group    string
 	Refusals int64
 	By       history.Actor
-	// IsUnmoved is true for the usual cure, which changes no offset. The history then has no other event for it.
+	// IsUnmoved is true if the command changes no offset, which is the usual case. EndRefusals then writes a history event,
+	// because no change of offsets has caused one.
 	IsUnmoved bool
 }
 

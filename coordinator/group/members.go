@@ -80,8 +80,8 @@ func (m *Machine) revive(e *entry) {
 	}
 }
 
-// ShareSessionGrace gives the members of a stored group extra time for their first heartbeat after it is loaded. Like the
-// time, the result of grace is an input of the machine.
+// ShareSessionGrace sets the function that returns how much extra time the members of a newly loaded group get for their first
+// heartbeat. Like the current time, its result is an input of the machine.
 func (m *Machine) ShareSessionGrace(grace func() time.Duration) { m.sessionGrace = grace }
 
 func (m *Machine) setSessionGrace(grace time.Duration) {
@@ -95,8 +95,8 @@ type Refusal = kind.Refusal
 // MemberBytes returns the memory of the machine's members. It must not be called during a step.
 func (m *Machine) MemberBytes() int { return m.memberBytes }
 
-// ShareMemberLimit applies Config.MaxMemberBytes to several machines. The function total returns the sum of their
-// MemberBytes. Like the time, it is an input of the machine.
+// ShareMemberLimit makes several machines share the limit Config.MaxMemberBytes. The function total returns the sum of their
+// MemberBytes. Like the current time, that sum is an input of the machine.
 func (m *Machine) ShareMemberLimit(total func() int) {
 	m.step.UsedMemberBytes, m.consumers.UsedMemberBytes = total, total
 }

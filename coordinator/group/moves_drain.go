@@ -11,11 +11,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// A broker cannot import members. So a give-back first drains the group: each member gives up its partitions, and is
-// then removed. Its next request to join waits until the broker has the group. Nobody gets new partitions meanwhile, so
-// the members may commit until they are removed. If the give-back is undone, they join here again.
+// A broker cannot import members. So kcoord drains a group before it gives the group back to the broker: each member gives up its
+// partitions, and is then removed. The member's next request to join waits until the broker has the group. Nobody gets new
+// partitions meanwhile, so the members may commit until they are removed. If the give-back is undone, they join at kcoord again.
 
-// Drain asks what a give-back still waits for. The response is a Drained.
+// Drain asks which members and transactions still keep kcoord from giving a group back to the broker. The response is a Drained.
 type Drain struct{ Group string }
 
 // Drained is the response to Drain.
@@ -30,11 +30,11 @@ type Drained struct {
 // Entity implements Request.
 func (r Drain) Entity() (string, bool) { return r.Group, true }
 
-// cooperative is the protocol whose members accept an empty assignment that no leader has computed. The assignors of
-// Streams and Connect expect their own data in it.
+// cooperative is the protocol whose members accept an empty assignment from kcoord, in place of one from their leader. The
+// assignors of Streams and Connect do not, because they expect their own data in the assignment.
 const cooperative = "cooperative-sticky"
 
-// isDraining reports whether the logged phase of a give-back drains the group.
+// isDraining reports whether the group is moving back to the broker, and the move is in the phase that removes the members.
 func (e *entry) isDraining() bool {
 	move := e.own.Move()
 	return move != nil && move.To == ownership.Broker && move.Serves == ownership.Kcoord
@@ -58,7 +58,8 @@ func (m *Machine) waitsForBroker(e *entry, req Request) bool {
 	return false
 }
 
-// drains handles the requests that a give-back changes, and reports whether it did.
+// drains handles the requests that get a different answer while the group's members are removed for a move to the broker. It
+// reports whether it has handled req.
 func (o *operation) drains(req Request) bool {
 	o.m.consumers.IsDraining = true
 	defer func() { o.m.consumers.IsDraining = false }()
@@ -85,8 +86,9 @@ func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.Heartbe
 	return resp
 }
 
-// drainJoin removes a member, unless it must fetch an empty assignment first. An eager member has given up its
-// partitions before it joins. Other members do so when they learn that they were removed.
+// drainJoin handles a JoinGroup while the group moves to the broker. It removes the member, unless the member must first fetch an
+// empty assignment. A member with an eager assignor has given up its partitions before it joins. Other members give them up when
+// they learn that they were removed.
 func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupResponse {
 	generation, protocol, code := e.members.Holder(r.MemberID, r.InstanceID)
 	switch {
@@ -110,8 +112,8 @@ func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupRespon
 	return refuseJoin(r, code)
 }
 
-// writeWithout writes a classic group's latest generation again, without the sender of a join. Otherwise a restart would
-// bring the member back, and the give-back would wait for the end of its session.
+// writeWithout writes a classic group's latest generation again, without the member that sent r. Otherwise a restart would bring
+// the member back, and the group's move to the broker would wait until the member's session ends.
 func (m *Machine) writeWithout(e *entry, r Join, out *output) {
 	g := m.hard.Group(e.id)
 	if e.classic() == nil || e.classic().MemberCount() == 1 || g == nil || g.Classic() == nil { // the last member writes a generation anyway
@@ -160,7 +162,8 @@ func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *C
 	return reply
 }
 
-// drain also deals with the members that send no request by themselves.
+// drain handles a Drain request. While the group is being drained, it also tells members with parked requests to join again, and
+// removes absent static members. Neither would send a request by themselves.
 func (m *Machine) drain(e *entry, _ Drain, _ *output) Drained {
 	switch {
 	case !e.isDraining():

@@ -24,14 +24,15 @@ type Take struct {
 
 // Taken is the response to Take.
 type Taken struct {
-	// Observed describes the records. They do not show whether a classic group rebalances.
+	// Observed describes the group as the broker's records show it. They do not show whether a classic group is rebalancing.
 	Observed
 	Obstacle string // why nothing was stored; "": none
 	// NeedsMember means that kcoord refuses the group's transactional commits unless they name a member.
 	NeedsMember bool
 }
 
-// Discard deletes Kafka's records of a group that the broker has from now on. The response is a Done.
+// Discard deletes kcoord's copy of a group's Kafka records, because the broker coordinates the group from now on. The response is
+// a Done.
 type Discard struct {
 	Group string
 	// By and Detail go into the history.
@@ -91,7 +92,8 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 	return taken
 }
 
-// classicObstacle returns why the members of a broker's generation could not go on here, or "". written may be nil.
+// classicObstacle returns why kcoord cannot take over the members in a broker's record of a classic group, or "". written may be
+// nil.
 func (m *Machine) classicObstacle(written *state.Classic) string {
 	if written == nil {
 		return ""
@@ -132,7 +134,8 @@ func (m *Machine) sizeObstacle(records *state.Group) string {
 	return ""
 }
 
-// checkSession returns why a member's next JoinGroup would be refused, which ends most clients. Otherwise it returns "".
+// checkSession returns why kcoord would refuse the session timeout in a member's next JoinGroup, or "" if it would accept it.
+// Most clients stop after that error.
 func (m *Machine) checkSession(member string, timeout time.Duration) string {
 	switch {
 	case timeout < m.cfg.MinSessionTimeout:
@@ -153,7 +156,8 @@ func (m *Machine) wouldExpire(g members, records *state.Group) (would bool) {
 	return would
 }
 
-// writeTaken writes a broker's records. Offsets keep their times, so they expire as they would have there.
+// writeTaken writes the records of a group that kcoord takes over from a broker. Offsets keep their commit times, so they expire
+// when they would have at the broker.
 func (m *Machine) writeTaken(e *entry, records *state.Group, out *output) {
 	if g := e.consumer(); g != nil {
 		g.Arrive(records)

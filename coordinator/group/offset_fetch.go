@@ -153,7 +153,7 @@ type Copied struct {
 	Offsets   []OffsetChange // sorted; New is the offset
 	Record    []byte         // nil: none
 	Committed time.Time      // of the latest offset
-	// HeldBy is nil unless a refusal holds the offsets.
+	// HeldBy is the record of the group's refused commits if they keep its consumers from fetching offsets. Otherwise it is nil.
 	HeldBy *membercheck.Record
 
 	Exists        bool // the group has members, offsets or other records of Kafka's
@@ -176,12 +176,13 @@ const (
 	wentBack // an offset was reset or deleted, so an older copy would skip records
 )
 
-// ReportChanges sets a function that learns of the first change of a group's committed offsets or type after each Copy,
-// and of the first reset or deletion, which is urgent. It is called during the step, so the change may not be durable
-// yet. It must not block.
+// ReportChanges sets a function that the machine calls when a group's committed offsets or its type change. After each Copy, the
+// machine reports only the first change, and the first reset or deletion, for which isUrgent is true. The function is called
+// during the step, so the change may not be durable yet. It must not block.
 func (m *Machine) ReportChanges(changed func(id string, isUrgent bool)) { m.changed = changed }
 
-// report ignores the records that are applied while a group is loaded.
+// report passes a change of a group to the function that ReportChanges has set. It skips the changes that come from loading the
+// group.
 func (m *Machine) report(e *entry, g *state.Group, c change) {
 	if g != nil && g.Resets() != e.resets {
 		if g.Resets() > e.resets {

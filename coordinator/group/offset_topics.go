@@ -8,9 +8,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
-// TopicsInDoubt returns the names in a request that may mean a newer topic than the one of the group's offsets. Those are
-// the topics whose offsets a Fetch would return, and those in which a commit does not continue from the committed
-// offset. A Fetch also concerns the topics that may have returned. The group must be loaded.
+// TopicsInDoubt returns the topics of a request that may have been deleted and created again since the group committed its
+// offsets. For a Fetch, these are the topics whose offsets it would return, and the topics whose offsets were set aside as
+// deleted. For a commit, they are the topics in which it does not continue from the committed offset. The group must be loaded.
 func (m *Machine) TopicsInDoubt(req Request) (names []string) {
 	id, _ := req.Entity()
 	g := m.hard.Group(id)

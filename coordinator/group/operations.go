@@ -17,8 +17,8 @@ type operation struct {
 	refusal int16 // the error code with which the request is refused; none: the request is handled
 }
 
-// run handles or refuses a request. Any request may meet a group in quarantine or write too much. So each line names
-// both a handler and a refusal.
+// run handles or refuses a request. Any request may have to be refused, because its group is in quarantine or its records are too
+// large. So each case names both a handler and a function that builds the refusal.
 func (o *operation) run(req Request) {
 	switch req.(type) {
 	case Commit, TxnCommit, Fetch, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:

@@ -19,7 +19,8 @@ func (m *Machine) Owns(id string) bool {
 	return e != nil && e.exists() && e.own.Move() == nil
 }
 
-// Admit implements machine.Admitter. Only the requests of clients and operators depend on the owner.
+// Admit implements machine.Admitter. It checks whether kcoord or the broker owns the group, but only for requests from clients
+// and operators.
 func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	id, one := req.Entity()
 	if !one || m.Owns(id) {
@@ -86,8 +87,8 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 	return resp
 }
 
-// forgetMembers handles an ownership.Restore. The members of a restored log may be long gone, or have other ids and epochs
-// by now. In an empty group, the living ones join again at once, and no former member can commit.
+// forgetMembers removes all members of a group, for an ownership.Restore. The members in a restored log may be long gone, or have
+// other ids and epochs by now. Once the group is empty, running members join again at once, and no former member can commit.
 func (m *Machine) forgetMembers(e *entry, out *output) {
 	hard := m.hard.Group(e.id)
 	if hard == nil || e.members == nil {
@@ -112,8 +113,8 @@ func (m *Machine) forgetMembers(e *entry, out *output) {
 	m.remember(e, nil, out)
 }
 
-// renewOffsets gives old offsets the current time. It leaves out the partitions with pending offsets, because a later
-// record would take the place of these.
+// renewOffsets writes old offsets again with the current time as their commit time. It skips the partitions with pending offsets,
+// because the new record would supersede the pending one.
 func (m *Machine) renewOffsets(e *entry, out *output) {
 	hard := m.hard.Group(e.id)
 	if hard == nil {
@@ -133,7 +134,8 @@ func private(key, value []byte) state.Record {
 	return state.Record{Kind: state.KindOrphan, Key: key, Value: value, Tombstone: value == nil}
 }
 
-// applyPrivate applies an orphan if it is a private record of a group.
+// applyPrivate applies a record whose key has none of Kafka's types (an orphan), if it is one of kcoord's own records about a
+// group.
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {

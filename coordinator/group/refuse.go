@@ -18,7 +18,7 @@ const maxDeletion = 64 << 20
 // maxBatch returns the limit for the records of a client's request, in bytes. It is never below Kafka's default.
 func (m *Machine) maxBatch() int { return min(max(m.cfg.MaxBatchBytes, machine.MaxBatch), maxDeletion) }
 
-// maxOffsets returns more than the number of offsets that fit in a batch.
+// maxOffsets returns an upper bound for the number of offsets that fit in a batch.
 func (m *Machine) maxOffsets() int { return m.maxBatch() / 32 }
 
 // Limit implements machine.Machine.

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// rewrite replaces stored records of a group. It skips a record if its partition has a pending offset. If the record
-// were written now, it would be later than the pending offset, which would then be lost when the transaction commits.
+// rewrite replaces stored records of a group. It skips a record if its partition has a pending offset. The new record would
+// follow the pending offset in the log and supersede it, so the pending offset would be lost when its transaction commits.
 func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machine.Rewritten) {
 	g := m.hard.Group(e.id)
 	if g == nil {

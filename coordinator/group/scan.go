@@ -21,7 +21,7 @@ func (m *Machine) Residents() (resident, stored []string) {
 	return resident, stored
 }
 
-// Scanned is the state of a group from which its lag follows.
+// Scanned is the part of a group's state that is needed to compute its lag.
 type Scanned struct {
 	ID           string
 	Offsets      []entity.Offset  // the committed ones; those of a topic are adjacent
@@ -39,8 +39,8 @@ type ScanBatch struct {
 	offsets []entity.Offset
 }
 
-// Scan copies the first few of some groups into a batch, so that requests do not wait long. It returns the remaining
-// ids. It does not count as a use of the groups.
+// Scan copies the first groups in ids into a batch, and returns the remaining ids. It copies only a few, so that requests do not
+// wait long. It does not count as a use of the groups.
 func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
 	const mostWork, groupWork, memberWork = 4096, 10, 50 // the unit is the time for one offset
 	b.Groups, b.Evicted, b.offsets = b.Groups[:0], b.Evicted[:0], b.offsets[:0]

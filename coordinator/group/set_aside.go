@@ -27,12 +27,12 @@ func (e *entry) readSetAside(t setaside.Topic) setaside.Record {
 	return setaside.Decode(e.own.Record(t.Label()))
 }
 
-// writeSetAside deletes the record if the value is nil.
+// writeSetAside writes the record with the offsets that are set aside for a deleted topic. A nil value deletes the record.
 func (e *entry) writeSetAside(t setaside.Topic, value []byte, out *output) {
 	out.Record(private(ownership.Key(e.id, t.Label()), value))
 }
 
-// setAside adds committed offsets to the record of their topic.
+// setAside copies committed offsets into the record that keeps them in case their deleted topic returns.
 func (m *Machine) setAside(e *entry, t setaside.Topic, partitions []int32, out *output) {
 	rec := e.readSetAside(t)
 	rec.Since = m.now.UnixMilli()
@@ -47,7 +47,8 @@ func (m *Machine) setAside(e *entry, t setaside.Topic, partitions []int32, out *
 	e.writeSetAside(t, rec.Encode(), out)
 }
 
-// isHidden reports whether a topic seems deleted, so that clients must not see the offsets that a transaction has kept.
+// isHidden reports whether a topic seems deleted, and the group has set its offsets aside. Clients must then not see the topic's
+// offsets that still exist because of a transaction.
 func (m *Machine) isHidden(e *entry, topic string) bool {
 	if !e.own.HasRecordWith(setaside.LabelPrefix) {
 		return false
@@ -56,7 +57,8 @@ func (m *Machine) isHidden(e *entry, topic string) bool {
 	return !exists && e.own.Record(setaside.Topic{Name: topic, ID: m.topicID(topic)}.Label()) != nil
 }
 
-// putBack commits offsets again. Their retention time begins again, because the group may have expired without them.
+// putBack commits the offsets that were set aside for topics that have now returned. Their retention time starts again, because
+// the group may have expired in the meantime.
 func (m *Machine) putBack(e *entry, r setaside.PutBack, out *output) (done setaside.Result) {
 	if e.quarantined {
 		return done
@@ -80,8 +82,9 @@ func (m *Machine) putBack(e *entry, r setaside.PutBack, out *output) (done setas
 	return done
 }
 
-// missingOffsets returns the offsets that are set aside, unless their partitions have newer ones. It fails if one of them has
-// a pending offset, which a later record would supersede.
+// missingOffsets returns the records that restore a topic's set-aside offsets. It skips the partitions that have a newer
+// committed offset. If any other partition has a pending offset, it returns only hasPending, because a new record would supersede
+// that offset.
 func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Record, hasPending bool) {
 	g, offsets := m.hard.Group(e.id), e.readSetAside(t).Offsets
 	for _, partition := range slices.Sorted(maps.Keys(offsets)) {
@@ -105,11 +108,12 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 	return recs, false
 }
 
-// expireSetAside restarts the retention time of the records that members wait for, and deletes the expired ones.
+// expireSetAside deletes the set-aside offsets whose retention time has passed. If the group's members may still subscribe to a
+// topic, it restarts the retention time of that topic's offsets instead.
 func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setaside.Result {
 	for _, t := range e.setAsideTopics() {
 		rec := e.readSetAside(t)
-		// The last member may have left just before the next check.
+		// Add one interval, because the last member may have stayed until just before the check that followed rec.Since.
 		expires := time.UnixMilli(rec.Since).Add(setaside.ExpiryInterval).Add(m.cfg.Retention).UnixMilli()
 		for _, o := range rec.Offsets {
 			expires = max(expires, o.Expires)
@@ -134,7 +138,7 @@ func (m *Machine) mayBeRead(e *entry, topic string) bool {
 	return isPaused || isSubscribed(e.members, topic)
 }
 
-// dropSetAside keeps a group from coming back with its topic.
+// dropSetAside deletes all set-aside offsets of a group. Otherwise they would create the group again when their topic returns.
 func (e *entry) dropSetAside(out *output) {
 	for _, t := range e.setAsideTopics() {
 		e.writeSetAside(t, nil, out)

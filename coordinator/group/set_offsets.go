@@ -12,12 +12,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// SetOffsets changes a group's offsets on an operator's request. It applies all changes or none, and only if each
-// offset still has its expected value. So the result is always what the plan showed to the operator. If the group has
-// members, only deletions are allowed, and only in topics that no member reads (KIP-496). Members that wait for held
-// offsets do not count. The response is an OffsetsSet.
+// SetOffsets changes a group's offsets on an operator's request. It applies all changes or none, and only if each offset still
+// has its expected value. So the result is always what the plan showed to the operator. If the group has members, only deletions
+// are allowed, and only in topics that no member reads (KIP-496). This restriction does not apply while all members wait for
+// offsets that kcoord withholds after a refused commit. The response is an OffsetsSet.
 type SetOffsets struct {
-	// IsImport makes the group kcoord's even if the broker has it.
+	// IsImport makes kcoord the group's coordinator, even if the group exists at the broker.
 	IsImport bool
 	Group    string
 	Changes  []OffsetChange

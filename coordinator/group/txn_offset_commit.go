@@ -131,9 +131,9 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 // librdkafka sends an id of its own also after assign().
 var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// mayTxnCommit is the fence. A commit passes if it names a current member, with a valid generation or member epoch.
-// Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides. No policy lets a
-// refused producer go on.
+// mayTxnCommit fences stale transactional commits. A commit passes if it names a current member, with a valid generation or
+// member epoch. Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides, except that a
+// producer that was refused before stays refused under every policy.
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {

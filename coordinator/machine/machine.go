@@ -132,18 +132,19 @@ type Machine[Req, Rec, Resp, Eff any] interface {
 	Evict(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool)
 }
 
-// Cache is a Machine that tells its transient entities from the other idle ones: see package directory.
+// Cache is a Machine that distinguishes transient entities from other idle ones. An entity is transient if it is not stored, or
+// if only background work has read it: see package directory.
 type Cache interface {
-	// TransientSizes returns two parts of IdleSize: of the entities that no request has used since they were loaded, and
-	// of the other entities without records.
+	// TransientSizes returns two parts of IdleSize. unused is the size of the entities that no request has used since they were
+	// loaded. unstored is the size of the other entities that have no records.
 	TransientSizes() (unused, unstored int)
-	// EvictTransient is like Evict, for these two kinds.
+	// EvictTransient is like Evict, but evicts only the entities that TransientSizes counts.
 	EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool)
 	// Evictions returns how many entities were evicted after a request had used them.
 	Evictions() int64
 }
 
-// Expirer is a Machine whose expired entities leave memory without waiting for a limit.
+// Expirer is a Machine that evicts its expired entities at once, without waiting until a memory limit is reached.
 type Expirer interface {
 	// EvictExpired evicts the expired entities whose records are durable. It is called whenever more records are durable.
 	EvictExpired(durable storage.Offset)
@@ -176,8 +177,8 @@ type Admitter[Req any] interface {
 	// Admit returns nil if Handle may decide on a request, and otherwise an error of ownership.State.Admit. The entity is
 	// in memory. Admit changes only soft state.
 	Admit(now time.Time, req Req) error
-	// Owns reports whether the machine has members or Kafka's records of an entity that is not being moved. The entity
-	// need not be in memory. If the result is false, a load reads only its private records.
+	// Owns reports whether the machine has members or Kafka's records of an entity, and the entity is not moving to another
+	// owner. The entity need not be in memory. If the result is false, loading the entity reads only kcoord's private records.
 	Owns(entity string) bool
 }
 

@@ -38,8 +38,8 @@ func (r *Rewritten) Count(tombstone bool) {
 	}
 }
 
-// RewriteOrphans handles a Rewrite of records that belong to no entity. No other request writes them, so none is
-// obsolete. The argument exactly is a function that returns a record with the given bytes.
+// RewriteOrphans handles a Rewrite of records that belong to no entity. No other request writes such records, so it never has to
+// skip one as obsolete. The function exactly returns a record with the given bytes.
 func RewriteOrphans[Rec, Resp, Eff any](r Rewrite, exactly func(key, value []byte) Rec, out *Output[Rec, Resp, Eff]) (done Rewritten) {
 	for _, replacement := range r.Records {
 		out.Record(exactly(replacement.Key, replacement.Value))

@@ -17,7 +17,7 @@ func readHeap() heapState {
 	return heapState{s[0].Value.Uint64(), int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64())}
 }
 
-// heapStep is how much idle entities may grow between two looks at the heap.
+// heapStep is how many bytes the memory of idle entities may grow before the heap's size is read again.
 const heapStep = 1 << 20
 
 // heapWatch tells how much of the heap is left for idle entities.
@@ -27,8 +27,9 @@ type heapWatch struct {
 	cycle atomic.Uint64 // the latest one that room has reported
 }
 
-// room returns how many bytes idle entities may take, once for each cycle. The live heap should stay below two thirds of Go's
-// limit. Closer to it, the collector runs all the time, and then lets the heap exceed the limit.
+// room returns how many bytes idle entities may take. isNew is true at most once for each cycle of the garbage collector. The
+// live heap should stay below two thirds of Go's memory limit. Closer to the limit, the collector runs all the time, and then
+// lets the heap exceed the limit.
 func (w *heapWatch) room(growth, idle int64) (bytes int64, isNew bool) {
 	if grown := w.grown.Add(growth); grown/heapStep == (grown-growth)/heapStep {
 		return 0, false

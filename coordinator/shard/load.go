@@ -178,8 +178,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 		return s.unreadable(fmt.Errorf("loading %q: %w", entity, err))
 	}
 	if pending && !slices.Contains(s.required, entity) {
-		// An entity with pending records is loaded when the shard opens, but this one was unreadable then. Its
-		// transaction may have ended since then. If the marker was not durable yet, this read has missed it. So the
+		// This entity has pending records, so it should have been loaded when the shard opened, but it was unreadable then. Its
+		// transaction may have ended in the meantime. If the marker was not durable yet, this read has missed the marker. So the
 		// shard must open again.
 		s.drop()
 		return nil
@@ -201,7 +201,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) endLoad(entity string, recs []located[Rec])
 	s.finish(nil, nil)
 }
 
-// samplesPrefix returns nil unless the load of an entity must read its samples.
+// samplesPrefix returns the key prefix of a group's offset samples if its load must read them. Otherwise it returns nil.
 func (s *Shard[Req, Rec, Resp, Eff]) samplesPrefix(entity string) []byte {
 	if m, is := s.m.(groupMachine); is {
 		return m.SamplesPrefix(entity)
@@ -262,8 +262,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) applyAll(recs []located[Rec]) {
 	}
 }
 
-// unreadable reports an error to Options.Failed, and returns it as an ErrLoading. At the end of a term it closes
-// the shard instead, so that clients look for the next leader.
+// unreadable reports an error to Options.Failed, and returns it as an ErrLoading. If the node no longer leads its quorum, it
+// closes the shard instead, so that clients look for the next leader.
 func (s *Shard[Req, Rec, Resp, Eff]) unreadable(err error) error {
 	if errors.Is(err, storage.ErrDeposed) {
 		s.failed(err)

@@ -10,7 +10,7 @@ import (
 // maxTransient limits the memory of transient entities, in bytes. Package directory defines them.
 const maxTransient = 32 << 20
 
-// A crowded heap lowers the limit of idle entities at most to 1/minShare of its setting.
+// When the heap is nearly full, the limit for idle entities shrinks, but never below 1/minShare of its setting.
 const minShare = 8
 
 // Memory limits the memory of idle entities for all shards of a node. It lowers the limit while the rest of the heap leaves

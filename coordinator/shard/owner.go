@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// turnAway ends a request that the machine has not admitted. ErrAtBroker is gated like a response, because it may depend
-// on the end of a move that is not durable yet.
+// turnAway ends a request that the machine has not admitted. Like a response, ErrAtBroker is sent only when all earlier records
+// are durable, because one of them may have made the broker the owner.
 func (s *Shard[Req, Rec, Resp, Eff]) turnAway(why error, reply func(Resp, error)) error {
 	if !errors.Is(why, ownership.ErrAtBroker) {
 		return why
@@ -19,7 +19,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) turnAway(why error, reply func(Resp, error)
 	return nil
 }
 
-// refuse sends an error through the gate.
+// refuse replies with an error once all earlier records are durable.
 func (s *Shard[Req, Rec, Resp, Eff]) refuse(why error, reply func(Resp, error)) {
 	if !s.log.Current() {
 		s.confirm()
@@ -27,7 +27,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) refuse(why error, reply func(Resp, error)) 
 	s.send(delivery[Resp, Eff]{kind: response, reply: func(none Resp, err error) { reply(none, cmp.Or(err, why)) }})
 }
 
-// Owns is machine.Admitter.Owns. It reads nothing, and is not gated. So the result is only a hint.
+// Owns calls machine.Admitter.Owns. It reads nothing from disk, and does not wait until the state is durable. So the result is
+// only a hint.
 func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
 	s.mu.Lock()
 	defer s.unlock()
@@ -35,7 +36,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Owns(entity string) bool {
 	return s.admitter != nil && s.admitter.Owns(entity)
 }
 
-// Orphans opens the shard, and returns the reader of its durable orphans. The reader needs no lock.
+// Orphans opens the shard, and returns a reader for its durable records that the index assigns to no entity (orphans). The reader
+// needs no lock.
 func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanReader, error) {
 	return s.openLog()
 }

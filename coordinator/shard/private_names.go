@@ -6,19 +6,20 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// privateNames has the names with private records, so that other names need no read. A missing name could get the wrong owner.
-// So it gets each key that the shard appends after it has opened. It is safe for concurrent use.
+// privateNames is a filter of the groups or transactional ids that have private records, so that loading any other one needs no
+// read of such records. An id that the filter misses could get the wrong owner. So the shard adds each key that it appends after
+// it has opened. privateNames is safe for concurrent use.
 type privateNames struct{ filter namefilter.Filter }
 
-// add ignores the keys of other records.
+// add adds the id in the key of a private record to the filter. It ignores the keys of other records.
 func (p *privateNames) add(key []byte) {
 	if id, _, ok := ownership.SplitKey(key); ok {
 		p.filter.Add(id)
 	}
 }
 
-// prefixes returns the key prefixes of the records that must be loaded with a name, although the index does not assign them to
-// it (orphans). The argument samples is a further prefix, or nil.
+// prefixes returns the key prefixes of the private records that must be loaded with a group or transactional id. The index does
+// not find these records, because it treats them as orphans. The argument samples is one more prefix to include, or nil.
 func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []byte) (all [][]byte) {
 	if p.mayHave(log, id) {
 		all = ownership.Prefixes(id)
@@ -29,7 +30,8 @@ func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []b
 	return all
 }
 
-// mayHave returns false only if a name has no private record. It may read the log.
+// mayHave reports whether a group or transactional id may have private records. Only the result false is certain. It may read the
+// log.
 func (p *privateNames) mayHave(log storage.OrphanReader, id string) bool {
 	return p.filter.MayHave(id, func() error {
 		prefixes := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)} // KeyPrefix would include the history

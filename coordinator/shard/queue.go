@@ -26,7 +26,7 @@ func (q *queue[Resp, Eff]) len() int { return len(q.items) - q.head }
 
 func (q *queue[Resp, Eff]) push(d delivery[Resp, Eff]) { q.items = append(q.items, d) }
 
-// popTo removes the deliveries whose gate is at most end, appends them to out, and returns the result.
+// popTo removes the deliveries that wait for the position end or an earlier one. It appends them to out, and returns the result.
 func (q *queue[Resp, Eff]) popTo(end position, out []delivery[Resp, Eff]) []delivery[Resp, Eff] {
 	n := q.head
 	for n < len(q.items) && end.reaches(q.items[n].gate) {

@@ -8,27 +8,31 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// After a start, all busy groups are needed at once, and the seeks of their loads would take much of the CPU. So a load
-// reads a whole page of neighbours in key order, and keeps the groups that were written recently. Each page is read at most once.
+// After a start, all busy groups are needed at once, and a separate seek for each of them would take much of the CPU. So the load
+// of one group reads a whole page of its neighbors in key order, and keeps those that were written recently. Each page is read at
+// most once.
 
 const (
 	pageSize = 32
 	// recentTime is the longest time since the last write of a busy group.
 	recentTime = 10 * time.Minute
-	// readAheadAfter is the number of a shard's first loads, which read no neighbours. A quiet shard would gain nothing.
+	// readAheadAfter is how many entities a shard loads singly before it starts to read their neighbors too. A quiet shard would
+	// gain nothing from that.
 	readAheadAfter = 16
-	// maxPageRecords leaves a larger entity to its own load, which pauses for other requests.
+	// maxPageRecords is the most records that an entity may have to be loaded as part of a page. A larger entity is loaded by
+	// itself, because such a load pauses for other requests.
 	maxPageRecords = 128
 )
 
-// groupMachine has the optional methods of the machine of groups. Transactional ids have only one record, and no samples.
+// groupMachine lists the optional methods that only the machine of groups implements. Transactional ids do not need them, because
+// they have only one record and no offset samples.
 type groupMachine interface {
 	SamplesPrefix(id string) []byte
 	KeepLoaded(id string)
 }
 
-// pages has the entities that were stored when the shard opened, and had no pending records. Later pending records keep their
-// entity in memory. The zero value has no pages.
+// pages lists the entities that were stored when the shard opened, except those with pending records. An entity that gets pending
+// records later stays in memory, so it is not read again. The zero value has no pages.
 type pages struct {
 	entities []string // sorted
 	isRead   []bool
@@ -41,7 +45,7 @@ func newPages(entities []string, now time.Time) pages {
 	return pages{entities: entities, isRead: make([]bool, len(entities)/pageSize+1), until: now.Add(recentTime)}
 }
 
-// take returns the page of an entity, unless it was taken before.
+// take returns the ids in the page that contains an entity, or nil if that page was returned before.
 func (p *pages) take(entity string, now time.Time) []string {
 	if now.After(p.until) {
 		*p = pages{}
@@ -58,7 +62,8 @@ func (p *pages) take(entity string, now time.Time) []string {
 	return slices.Clone(p.entities[n*pageSize : min((n+1)*pageSize, len(p.entities))])
 }
 
-// readAhead loads the recently written entities of a page. After an error it loads none, and their own loads report it.
+// readAhead loads the recently written entities of a page. After an error it loads none of them. The error is reported later,
+// when a request loads one of them.
 //
 // REQUIRES: mu held. It is released during the read.
 func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
@@ -102,7 +107,8 @@ type pageReader[Rec any] struct {
 	since   time.Time
 }
 
-// read returns the records of each entity, or nil if it is idle or large. It decodes only those that it returns.
+// read returns the records of each entity of the page. An element is nil if its entity has no recent write or too many records.
+// read decodes only the records that it returns.
 func (r *pageReader[Rec]) read() ([][]located[Rec], error) {
 	stored, isRecent := make([][]storage.Located, len(r.page)), make([]bool, len(r.page))
 	var copies []byte // if it grows, earlier records keep the old memory

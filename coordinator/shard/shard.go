@@ -323,7 +323,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(R
 	s.stepped()
 }
 
-// send holds a delivery back until all records so far are durable, and all confirmations have arrived.
+// send holds back a reply or an effect until all records so far are durable, and the quorum has confirmed its leader as often as
+// the shard has asked.
 func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	d.gate = s.end
 	if s.durable.reaches(d.gate) {

@@ -28,7 +28,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) report(p *progress, end storage.Offset, err
 	s.notify()
 }
 
-// confirm gates the deliveries of this step, and of later ones, until the quorum has confirmed its leader.
+// confirm holds back the replies and effects of this step, and of later ones, until the quorum has confirmed that this node is
+// its leader.
 func (s *Shard[Req, Rec, Resp, Eff]) confirm() {
 	s.end.confirmations++
 	p := s.progress
@@ -38,7 +39,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) confirm() {
 	})
 }
 
-// notify handles a change of the progress, or leaves it to the holder of the lock.
+// notify handles a new progress report of the log. If the shard's lock is taken, it leaves the report to the holder of the lock.
 func (s *Shard[Req, Rec, Resp, Eff]) notify() {
 	defer panics.Exit()
 	s.reported.Store(true)

@@ -24,13 +24,13 @@ func NameInTxn(topic string) string {
 // to the transaction. The response is a WriteVerdict. The node sets the numbers of the partitions.
 type BeginOffsets struct {
 	VerifyOffsets
-	// Implicit is true from version 5 of TxnOffsetCommit on. The request may then begin the transaction. Earlier
-	// clients have sent AddOffsetsToTxn, which adds kcoord's shard whoever owns the group.
+	// Implicit is true from version 5 of TxnOffsetCommit on. The request may then begin the transaction. Clients with earlier
+	// versions have sent AddOffsetsToTxn first, which adds the group's shard at kcoord even if the broker owns the group.
 	Implicit        bool
 	BrokerPartition int32
 }
 
-// Topics returns the broker's partition.
+// Topics returns the group's partition of the broker's __consumer_offsets.
 func (r BeginOffsets) Topics() Topics {
 	return Topics{{Name: BrokerOffsetsTopic, Partitions: []int32{r.BrokerPartition}}}
 }

@@ -2,11 +2,12 @@ package txn
 
 import "slices"
 
-// refusal is how far kcoord has got in telling a producer that its epoch is over.
+// refusal tracks which errors a producer has already got since its epoch ended.
 //
-// Libraries request their next epoch after UNKNOWN_PRODUCER_ID (KIP-360), but they differ in which request must get it. Most
-// do so if they cannot add a partition. librdkafka before 2.0 and kafka-python only abort then, and try again. So their second
-// attempt seems to succeed, and the Produce is refused. The first attempt must fail, because Java would repeat such a Produce for minutes.
+// Client libraries request their next epoch after UNKNOWN_PRODUCER_ID (KIP-360), but they differ in which request must get this
+// error. For most, it is a request that adds a partition. librdkafka before 2.0 and kafka-python only abort after that, and try
+// again. So kcoord answers their second attempt to add with success, and refuses the Produce instead. The first attempt must
+// fail, because Java would repeat a refused Produce for minutes.
 type refusal struct {
 	of    Producer
 	stage refusalStage
@@ -27,7 +28,8 @@ func (e *entry) isEpochOver(p Producer) bool {
 }
 
 // refuseEpoch answers a request of a producer whose epoch is over. A transaction that needs no more partitions can still commit.
-// The broker's coordinator or the machine still gets each abort. If Passage.ReplacesCode is set, its response changes.
+// refuseEpoch never answers an abort: that still goes to the broker's coordinator or to the machine. If Passage.ReplacesCode is
+// set, the caller changes the code in the abort's response with AbortCode.
 func (e *entry) refuseEpoch(r Pass) Passage {
 	if !e.isEpochOver(r.Producer) {
 		return Passage{}
@@ -65,15 +67,17 @@ func (e *entry) refuseEpoch(r Pass) Passage {
 	return Passage{}
 }
 
-// hasDoubtfulOffsets reports whether the marker for a late record could also abort new offsets of a producer.
+// hasDoubtfulOffsets reports whether a late offset commit of the producer may be open in the broker's __consumer_offsets. The
+// marker that aborts it could also abort the producer's new offsets.
 func (e *entry) hasDoubtfulOffsets(p Producer) bool {
 	return slices.ContainsFunc(e.doubts, func(d Doubt) bool {
 		return d.Producer == p && !d.IsOfBroker && len(ExposedToLateWrites(d.Topics, true)) > 0
 	})
 }
 
-// AbortCode returns the code for the response to an abort that the coordinator has answered with a code. The coordinator
-// refuses the abort if it has not seen the transaction begin, and the previous one was committed.
+// AbortCode returns the error code that the producer gets for an abort, given the code from the coordinator. It replaces both
+// success and INVALID_TXN_STATE. The coordinator returns the latter if it has not seen the transaction begin, and the previous
+// one was committed.
 func (p Passage) AbortCode(code int16) int16 {
 	if p.ReplacesCode && (code == none || code == invalidTxnState) {
 		return p.Code
@@ -81,7 +85,8 @@ func (p Passage) AbortCode(code int16) int16 {
 	return code
 }
 
-// refuseOwnEpoch is refuseEpoch for the current producer of an id of kcoord. Earlier producers are fenced anyway.
+// refuseOwnEpoch calls refuseEpoch for a transactional id that kcoord owns. It checks only the current producer, because earlier
+// producers are fenced anyway.
 func (e *entry) refuseOwnEpoch(req Request) Passage {
 	if !e.epochOver && len(e.doubts) == 0 {
 		return Passage{}
@@ -92,8 +97,8 @@ func (e *entry) refuseOwnEpoch(req Request) Passage {
 	return Passage{}
 }
 
-// mustInitialise returns the code for an AddOffsetsToTxn whose producer must send InitProducerId first. librdkafka,
-// which sends version 0, would abort after an error and never initialise. So its TxnOffsetCommit fails instead.
+// mustInitialise returns the error code for an AddOffsetsToTxn whose producer must send InitProducerId first. Version 0 gets no
+// error, because librdkafka uses it, and would only abort instead of sending InitProducerId. Its TxnOffsetCommit fails instead.
 func mustInitialise(version int16) int16 {
 	if version == 0 {
 		return none

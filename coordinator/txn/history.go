@@ -9,12 +9,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// With Config.History, an event is written in the step that causes it. Only routine events may wait, because a client
-// can cause them in a tight loop: each id has a budget for their records, and a repeated event is written ever less
-// often. Each of its records has the whole count so far, so a crash loses only the latest repetitions.
+// With Config.History, an event is written in the step that causes it. Only routine events (see isRoutine) may be delayed,
+// because a client can cause them in a tight loop. Each id has a budget for their records, and a repeated event is written at
+// growing intervals. Each record contains the total count so far, so a crash loses only the latest repetitions.
 //
-// A shard also writes its fences and refusals into the history of the empty id, which no producer can have. So a list of
-// all fences reads one history for each shard.
+// A shard also copies its events about fenced producers and refused requests into the history of the empty transactional id,
+// which no producer can use. So listing all such events takes one read for each shard.
 
 const (
 	// An id may write burstOfWrites routine events at once, and then one for each writeInterval.
@@ -22,7 +22,7 @@ const (
 	writeInterval = time.Minute
 	// maxCountDelay is the longest time between two records of a repeated event.
 	maxCountDelay = time.Hour
-	// saveInterval is how often a shard looks at the events that wait.
+	// saveInterval is how often a shard tries again to write the delayed events.
 	saveInterval = 5 * time.Second
 )
 
@@ -66,7 +66,7 @@ func (m *Machine) hasBudget(e *entry) bool {
 	return untilFull <= (burstOfWrites-1)*writeInterval
 }
 
-// saveDelayed tries again to write the events that wait.
+// saveDelayed tries again to write the delayed events to the history.
 func (m *Machine) saveDelayed() {
 	m.saveAt = time.Time{}
 	for el := m.events.Front(); el != nil; el = el.Next() {
@@ -76,8 +76,8 @@ func (m *Machine) saveDelayed() {
 	}
 }
 
-// noteRemoval saves the last event of an id. It is not kept in memory, where many expired ids would push out the events
-// of the others.
+// noteRemoval writes the event for the deletion of an id to the history. The event is not kept in memory, because the events of
+// many expired ids would push out those of live ids.
 func (m *Machine) noteRemoval(e *entry, why Rule, before, after Producer) {
 	m.save(e, m.newEvent(e, Event{Rule: why, Before: before, After: after}))
 }
@@ -88,7 +88,8 @@ func (m *Machine) writeEvent(id string, ev *Event) {
 	m.out.Effect(written)
 }
 
-// stored returns the event for a record that is written now. The copy for the empty id names the real one.
+// stored converts the event to the form in which the history stores it now. If withID is true, the result includes the
+// transactional id, as needed for the copy in the history of the empty id.
 func (ev *Event) stored(now time.Time, withID bool) history.Event {
 	kind := history.ProducerEvent
 	if ev.Rule == RuleInit || ev.Rule == RuleRotated {

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// eventOf is the reverse of Event.stored. The result is false for an event of a later release.
+// eventOf is the reverse of Event.stored. The second result is false for an event that only a later release of kcoord knows.
 func eventOf(id string, e history.Event) (Event, bool) {
 	t := e.Txn
 	if t == nil || int(t.Rule) >= len(ruleNames) {
@@ -43,14 +43,14 @@ func MergeEvents(id string, stored []history.Event, inMemory []Event) []Event {
 	return all
 }
 
-// LacksOther reports whether the machine did not know the other side, because that client had sent no request since
-// kcoord started.
+// LacksOther reports whether the event involves a second client, but the field Other is unknown. That happens if the second
+// client had sent no request since kcoord started.
 func (ev *Event) LacksOther() bool {
 	return ev.Other.isUnknown() && ev.otherProducer() != state.NoProducer
 }
 
-// FindOther sets the other side to the client that got its producer id, in the closest earlier epoch. The argument
-// starts has the id's events of the kind history.ProducerStarted.
+// FindOther fills in the field Other from starts, the id's events of the kind history.ProducerStarted. It takes the client that
+// started with the other producer's id, in that producer's epoch or the closest earlier one.
 func (ev *Event) FindOther(starts []Event) {
 	wanted, closest := ev.otherProducer(), state.NoEpoch
 	for _, s := range starts {

@@ -28,19 +28,20 @@ type Doubt struct {
 	IsOfBroker bool `json:"ofBroker,omitempty"`
 	// IsEpochOver is true if the producer may not add partitions any more.
 	IsEpochOver bool `json:"epochOver,omitempty"`
-	// Until is when the sweeps stop looking. It is zero after their last look.
+	// Until is when the periodic checks for late records end. It is zero after the last check.
 	Until time.Time `json:"until,omitzero"`
 }
 
-// NoteDoubt puts the partitions of a broker's transaction in doubt. The response is a Result.
+// NoteDoubt reports that late records may still reach the partitions of a transaction that the broker coordinates. The machine
+// stores these partitions in a Doubt. The response is a Result.
 type NoteDoubt struct {
 	TransactionalID string
 	Producer        Producer
 	Topics          Topics
 }
 
-// Look is the effect that asks partitions for the open records of a producer. If IsEpochOver is set, the node also aborts
-// these records. It must always answer with a Looked.
+// Look is an effect that tells the node to ask partitions whether they have records of a producer in an open transaction. If
+// IsEpochOver is set, the node also aborts these records. The node must always answer with a Looked.
 type Look struct {
 	TransactionalID string
 	Doubt
@@ -48,12 +49,12 @@ type Look struct {
 	IsAwaited bool
 }
 
-// Looked is the result of a Look. It leaves out the partitions that cannot tell yet. The response is a Result.
+// Looked is the result of a Look. Partitions that cannot answer yet are in none of its lists. The response is a Result.
 type Looked struct {
 	Look
 	// Clean partitions have no open record of the producer.
 	Clean Topics
-	// Open partitions have one, or may not be asked.
+	// Open partitions have an open record of the producer, or kcoord is not allowed to ask them.
 	Open Topics
 	// Past partitions have seen a later epoch, so they refuse late records.
 	Past Topics
@@ -67,17 +68,18 @@ func (r NoteDoubt) Entity() (string, bool) { return id(r.TransactionalID) }
 // Entity is part of Request and Effect.
 func (r Look) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// cleanFor is how long a request can use the result of a look. The node repeats the request at once, but a client may not.
+// cleanFor is how long the result of a Look stays valid for the request that waited for it. The node repeats that request at
+// once, but a client may take longer.
 const cleanFor = 5 * time.Second
 
-// looks is the soft state of an id with doubts.
+// looks is the in-memory state of the checks for late records of one transactional id.
 type looks struct {
 	running map[Producer]bool
 	clean   map[Producer]cleanPartitions
 	refusal refusal
 }
 
-// cleanPartitions is the result of the latest look that a request has waited for.
+// cleanPartitions lists the partitions without an open record, as found by the latest Look that a request has waited for.
 type cleanPartitions struct {
 	topics        Topics
 	at            time.Time
@@ -91,15 +93,16 @@ func (e *entry) looking() *looks {
 	return e.looks
 }
 
-// ExposedToLateWrites returns the partitions of a transaction in which a late write would open another one. All records
-// of a commit were acknowledged, so the broker takes a late copy for a duplicate. But offsets have no sequence numbers.
+// ExposedToLateWrites returns the partitions of an ended transaction in which a late write would open a new transaction. After a
+// commit, these are only the partitions of the broker's __consumer_offsets. All records were acknowledged, so the broker drops a
+// late copy as a duplicate. But it cannot do that for offsets, which have no sequence numbers.
 func ExposedToLateWrites(topics Topics, commit bool) Topics {
 	return slices.DeleteFunc(slices.Clone(topics), func(t Topic) bool {
 		return !isAtBroker(t) || commit && t.Name != BrokerOffsetsTopic
 	})
 }
 
-// noteDoubt adds to the doubts of an id.
+// noteDoubt stores that late records of a producer may still reach the partitions in added.
 func (m *Machine) noteDoubt(e *entry, added Doubt, out *output) {
 	if len(added.Topics) == 0 || added.Producer.Epoch.Fences() {
 		return
@@ -114,7 +117,8 @@ func (m *Machine) noteDoubt(e *entry, added Doubt, out *output) {
 	m.storeDoubts(e, doubts, out)
 }
 
-// among returns the doubt's partitions that a producer is about to add. The argument added is nil if they are unknown.
+// among returns those of the doubt's partitions that producer p is about to add to its transaction. added lists the partitions
+// that p adds, and is nil if they are unknown.
 func (d Doubt) among(p Producer, added Topics) Topics {
 	switch {
 	case d.Producer.ID != p.ID || d.Producer.Epoch > p.Epoch:
@@ -122,13 +126,15 @@ func (d Doubt) among(p Producer, added Topics) Topics {
 	case added == nil:
 		return d.Topics
 	case !slices.ContainsFunc(added, isAtBroker):
-		// An AddOffsetsToTxn waits for the look, because some libraries do not retry the TxnOffsetCommit that follows it.
+		// An AddOffsetsToTxn already waits for the check for late offsets, because some libraries do not retry the
+		// TxnOffsetCommit that follows it.
 		return ExposedToLateWrites(d.Topics, true)
 	}
 	return d.Topics.Within(added)
 }
 
-// admitDoubtful reports whether a producer may add partitions now. Then their doubts end. Otherwise it starts the looks.
+// admitDoubtful reports whether a producer may add partitions now, which requires that they have no late record. If it may, the
+// partitions are removed from the id's doubts. Otherwise admitDoubtful starts a Look for the unchecked ones.
 func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output) bool {
 	isAdmitted, hasChanged := true, false
 	doubts := slices.Clone(e.doubts)
@@ -148,7 +154,7 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 		}
 	}
 	if isAdmitted && hasChanged {
-		// An epoch that is over needs no record once its producer has a later one.
+		// Drop the empty doubts of earlier epochs. An ended epoch need not be stored once the producer has a later one.
 		m.storeDoubts(e, slices.DeleteFunc(doubts, func(d Doubt) bool {
 			return len(d.Topics) == 0 && d.Producer.ID == p.ID && d.Producer.Epoch < p.Epoch
 		}), out)
@@ -156,7 +162,8 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 	return isAdmitted
 }
 
-// lookWhileIdle runs at each sweep, while an id has a doubt with a time limit.
+// lookWhileIdle checks an id's partitions for late records, without waiting for a request of its producer. It runs periodically
+// while one of the id's doubts has Until set.
 func (m *Machine) lookWhileIdle(e *entry, out *output) {
 	m.aborts.Postpone(&e.looksAgain, m.now)
 	for _, d := range e.doubts {
@@ -166,7 +173,7 @@ func (m *Machine) lookWhileIdle(e *entry, out *output) {
 	}
 }
 
-// watched returns the partitions in which the sweeps look for late records of a producer id.
+// watched returns the partitions that kcoord checks periodically for late records of a producer id.
 func (e *entry) watched(id ProducerID) (all Topics) {
 	for _, d := range e.doubts {
 		if d.Producer.ID == id && !d.Until.IsZero() {
@@ -176,7 +183,7 @@ func (e *entry) watched(id ProducerID) (all Topics) {
 	return all
 }
 
-// look starts a look at some of a doubt's partitions, unless one is running.
+// look emits a Look, which checks some of a doubt's partitions for late records, unless one is already running for the producer.
 func (m *Machine) look(e *entry, d Doubt, topics Topics, isAwaited bool, out *output) {
 	d.Topics = m.withoutPendingMarkers(e, d.Producer.ID, topics)
 	if running := e.looking().running; len(d.Topics) > 0 && !running[d.Producer] && !m.holdsMarkers {
@@ -233,14 +240,16 @@ func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 	return Result{none}
 }
 
-// dropDoubts ends the doubts about a retired producer id, because their partitions may hold transactions that the log lacks.
+// dropDoubts stops the checks for late records of a retired producer id, because its partitions may hold transactions that are
+// missing from kcoord's log.
 func (m *Machine) dropDoubts(e *entry, id ProducerID, out *output) {
 	if kept := slices.DeleteFunc(slices.Clone(e.doubts), func(d Doubt) bool { return d.Producer.ID == id }); len(kept) < len(e.doubts) {
 		m.storeDoubts(e, kept, out)
 	}
 }
 
-// storeDoubts replaces the doubts of an id. They are part of the producerChange, because that record is valid for both owners.
+// storeDoubts replaces the stored doubts of a transactional id. They are part of the record producerChange, because that record
+// is valid whether kcoord or the broker owns the id.
 func (m *Machine) storeDoubts(e *entry, doubts []Doubt, out *output) {
 	h := cmp.Or(e.producerChange(), &producerChange{Next: state.NoProducer})
 	h.Doubts = slices.DeleteFunc(doubts, func(d Doubt) bool { return len(d.Topics) == 0 && !d.IsEpochOver })
@@ -248,8 +257,8 @@ func (m *Machine) storeDoubts(e *entry, doubts []Doubt, out *output) {
 	h.store(e.id, out)
 }
 
-// applyDoubts follows an update of the producerChange. It ignores the doubts in a restored log, because their partitions may hold
-// later transactions.
+// applyDoubts updates e.doubts and their timer after the record producerChange has changed. It ignores the doubts in a restored
+// log, because their partitions may hold later transactions.
 func (m *Machine) applyDoubts(e *entry, isRestored bool) {
 	e.doubts = nil
 	if h := e.producerChange(); h != nil && !isRestored {

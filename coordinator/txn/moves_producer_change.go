@@ -9,25 +9,27 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// A producer cannot keep its producer id when its transactional id moves: partitions would refuse the markers of the
-// owner with the lower coordinator epoch. So the new owner issues another one, and a producerChange remembers the producers
-// that may get it. All other producers of the old id are fenced.
+// A producer cannot keep its producer id when its transactional id moves between kcoord and the broker: partitions would refuse
+// the markers of the owner with the lower coordinator epoch. So the new owner issues a new producer id, and a producerChange
+// lists the producers that may get it. All other producers of the old producer id are fenced.
 //
-// Usually the id moves while the producer waits for a response that contains a producer id anyway, and the record only
-// answers retries. After any other move the producer gets an abortable error. Then it gets the new id with its abort
-// (transaction version 2), or with an InitProducerId that names the old one (version 1, KIP-360).
+// Usually the id moves while the producer waits for a response that contains a producer id anyway. The record is then only needed
+// to answer retries. After any other move, the producer gets an abortable error. It then gets the new producer id in the response
+// to its abort (transaction version 2), or to an InitProducerId that names the old one (version 1, KIP-360).
 
-// Former is the producer of a transactional id at its old owner.
+// Former is the last producer that a transactional id had before it moved between kcoord and the broker.
 type Former struct {
 	Producer Producer     `json:"producer"`
 	Status   state.Status `json:"status"` // Empty, CompleteCommit or CompleteAbort
 	// Predecessor may repeat the InitProducerId or EndTxn that led to Producer. It is NoProducer if there is none.
 	Predecessor Producer `json:"predecessor"`
-	// MayInit is true if the old owner would also accept an InitProducerId of Predecessor, so it is no zombie.
+	// MayInit is true if the id's previous coordinator would also accept an InitProducerId from Predecessor. Predecessor is then
+	// not a zombie.
 	MayInit bool `json:"mayInit,omitempty"`
 }
 
-// producerChange is the private record that leads the producers of a moved id to their new producer id. It is stored as JSON.
+// producerChange is kcoord's own record about a transactional id that has moved between kcoord and the broker. It says which
+// earlier producers may get the new producer id. It is stored as JSON.
 type producerChange struct {
 	// Formers has several elements if the producer was idle during several moves. The oldest is first.
 	Formers    []Former  `json:"formers"`
@@ -36,7 +38,8 @@ type producerChange struct {
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
 	At         time.Time `json:"at"`
 
-	// The following fields are here because any other private record makes a name kcoord's.
+	// The following fields share this record, because any other private record would make kcoord the owner of the transactional
+	// id.
 	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
@@ -44,20 +47,23 @@ type producerChange struct {
 	Doubts   []Doubt         `json:"doubts,omitempty"`
 	// Retired is RetireID.AtBroker, if an operator has retired the id. A producer may have started since: see entry.retired.
 	Retired *Producer `json:"retired,omitempty"`
-	// RetiredID is kcoord's producer id at that time. The next producer gets another one, which a restore can fence too.
+	// RetiredID is the producer id that the transactional id had at kcoord when it was retired. The next producer gets a new
+	// producer id, and a restore can fence that one too.
 	RetiredID ProducerID `json:"retiredID,omitempty"`
 	// LastUsed is the latest use before the id was given back or retired.
 	LastUsed time.Time `json:"lastUsed,omitzero"`
 }
 
-// waitsFor reports whether a move to an owner waits for the producer. h may be nil.
+// waitsFor reports whether the id is due to move to the given owner, and waits for a request of its producer to do so. h may be
+// nil.
 func (h *producerChange) waitsFor(to ownership.Owner) bool { return h != nil && h.WaitsFor == to }
 
-// maxFormers limits the record of an id that moves back and forth without a transaction.
+// maxFormers limits producerChange.Formers, which grows if an id moves back and forth between kcoord and the broker without a
+// transaction.
 const maxFormers = 8
 
-// followedBy returns the producers that may get the new id after the next move. The earlier ones stay while h.Next is
-// unused, because an idle producer still has its old id. h may be nil.
+// followedBy returns the value of Formers for the id's next change of owner, in which f is the current producer. The result keeps
+// the earlier producers while h.Next is unused, because an idle producer still has its old producer id. h may be nil.
 func (h *producerChange) followedBy(f Former) []Former {
 	if h == nil || h.IsUsed || f.Status != state.Empty || f.Producer != h.Next {
 		return []Former{f}
@@ -69,7 +75,8 @@ func (h *producerChange) followedBy(f Former) []Former {
 	return all
 }
 
-// answer answers the requests that name a producer id of an old owner. isUnused says whether Next is still available.
+// answer answers the requests that name a producer id from before the transactional id changed its owner. isUnused means that no
+// producer has used h.Next yet, so it can still be given out.
 func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 	p := r.Producer
 	if p.ID == state.NoProducerID || p.ID == h.Next.ID && p.Epoch >= h.Next.Epoch {
@@ -91,7 +98,8 @@ func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 	return Passage{}
 }
 
-// answerCurrent leads the producer to its new id.
+// answerCurrent answers the producer that was current before the transactional id changed its owner. The response either contains
+// the new producer id next, or makes the producer ask for it.
 func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	isV2 := r.Version >= 2
 	switch {
@@ -101,8 +109,8 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 		return answered(none)
 	case r.Action == ActCommit && !isV2:
 		return answered(invalidTxnState)
-	// The Java producer can abort after the next two errors, and Kafka Streams survives them. It does not survive
-	// TRANSACTION_ABORTABLE.
+	// The Java producer can abort after ILLEGAL_GENERATION and INVALID_PRODUCER_EPOCH, and Kafka Streams recovers from both.
+	// Streams does not recover from TRANSACTION_ABORTABLE.
 	case r.Action == ActAddImplicit && r.IsOffsets:
 		return answered(illegalGeneration)
 	case r.Action == ActAddImplicit:
@@ -115,7 +123,8 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	return answered(unknownProducerID) // for an abort: see call.TxnCodeFor
 }
 
-// answerRetry repeats a lost response of the old owner.
+// answerRetry answers a producer that repeats an InitProducerId or EndTxn, because the response of the id's previous coordinator
+// was lost.
 func (f Former) answerRetry(r Pass, next Producer) Passage {
 	isEnd := (r.Action == ActCommit || r.Action == ActAbort) && r.Version >= 2
 	switch {

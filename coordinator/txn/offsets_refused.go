@@ -20,13 +20,13 @@ func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // RefusalNoted is the response to OffsetsRefused.
 type RefusalNoted struct {
-	// Since is the time of the producer's start, or of its latest transaction that has committed offsets. The producer has committed no
-	// output for records that it read later. Since is zero if it is unknown, for example because the shard has opened during the refused
-	// transaction.
+	// Since is the time of the producer's start, or of its latest transaction that has committed offsets. The output for all
+	// records that the application read after this time is uncommitted. Since is zero if it is unknown, for example because the
+	// shard has opened during the refused transaction.
 	Since time.Time
 }
 
-// RefusedMember is the group member that a transaction's offsets have named, with the group's answer.
+// RefusedMember is the group member that a refused TxnOffsetCommit has named, with the group's error code.
 type RefusedMember struct {
 	Group, ID  string
 	Generation int32 // in a consumer group: the member epoch

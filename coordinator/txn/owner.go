@@ -14,7 +14,8 @@ func (m *Machine) Owns(id string) bool {
 	return e != nil && e.Stored && e.own.Move() == nil
 }
 
-// Admit is part of machine.Admitter. Only the requests of clients and operators depend on the owner.
+// Admit is part of machine.Admitter. It checks whether kcoord or the broker owns the id, but only for requests from clients and
+// operators.
 func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	id, one := req.Entity()
 	if !one || m.Owns(id) {
@@ -44,7 +45,8 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 	return resp
 }
 
-// applyPrivate applies an orphan if it is a private record of an id.
+// applyPrivate applies a record whose key has none of Kafka's types (an orphan), if it is one of kcoord's own records about a
+// transactional id.
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {

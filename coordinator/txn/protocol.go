@@ -26,8 +26,9 @@ func protocolOf(version int16) protocol {
 // protocol returns the transaction version of the id's producer. It is valid even if the id is not in memory.
 func (e *entry) protocol() protocol { return cmp.Or(e.seenProtocol, e.storedProtocol) }
 
-// provenProtocol returns the version that a record proves. An abort proves nothing, because a timeout or a fence stores
-// the coordinator's version for any producer, and the next Init keeps that.
+// provenProtocol returns the producer's transaction version, as far as a record proves it. An aborted transaction proves nothing:
+// after a timeout or a fence, the record has the coordinator's version whatever the producer uses, and the next Init keeps that
+// value.
 func provenProtocol(t *state.Txn) protocol {
 	if t.Status == state.Empty && t.Producer.Epoch.Fences() {
 		return protocolNone
@@ -41,7 +42,8 @@ func provenProtocol(t *state.Txn) protocol {
 	return protocolOf(t.Version)
 }
 
-// newProducersProtocol returns the version of a producer that has just started. Only level 2 gives it a choice.
+// newProducersProtocol returns the transaction version of a producer that has just started. From transaction.version 2 on, the
+// producer may use either version, so the result is protocolUnknown.
 func (m *Machine) newProducersProtocol() protocol {
 	if m.cfg.TransactionVersion >= 2 {
 		return protocolUnknown

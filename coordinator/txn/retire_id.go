@@ -7,23 +7,27 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// RetireID fences all producers of an id that an operator has declared unused. An id of kcoord gets the highest epoch, as
-// after a restore, and expires when it would have anyway. A producer that starts later ends the retirement.
+// RetireID fences all producers of a transactional id that an operator has declared unused. If kcoord owns the id, the id gets
+// the highest epoch, as after a restore, and its expiry time does not change. A producer that starts later ends the retirement.
 //
-// The response is a Result: CONCURRENT_TRANSACTIONS if a transaction is open, or the id is moving or has another owner.
+// The response is a Result. Its code is CONCURRENT_TRANSACTIONS if a transaction is open, if the id's owner is changing, or if
+// IsAtBroker names the wrong owner.
 type RetireID struct {
 	Client
 	TransactionalID string
 	User            string // see ForceEnd
 	IsAtBroker      bool
-	// AtBroker is the producer with which the node has fenced the broker's record of the id, or NoProducer without such a record.
+	// AtBroker is the producer id and epoch that the broker issued when the node fenced the id's producers there. It is
+	// NoProducer if the broker has no record of the id.
 	AtBroker Producer
-	// LastUsed is the latest use of an id of the broker, which that fence has erased there.
+	// LastUsed is when an id that the broker owns was last used. kcoord stores it, because fencing the id has erased this time at
+	// the broker.
 	LastUsed time.Time
 }
 
-// RetiredTimeout is the transaction timeout in the broker's record of a retired id. No producer could work with it. So it
-// tells a retirement from a use at the broker, even after a restore has lost kcoord's note.
+// RetiredTimeout is the transaction timeout that kcoord sets at the broker when it retires an id. No real producer could work
+// with it. So this timeout in the broker's record shows that the id was retired and not used, even after a restore has lost
+// kcoord's own record of that.
 const RetiredTimeout = time.Millisecond
 
 // ListUses returns when each readable id was last used, without loading it. The response is a Uses.
@@ -41,8 +45,9 @@ func (ListUses) Entity() (string, bool) { return "", false }
 // IsRetired reports whether an id is retired, given its current producer at its owner.
 func (n MoveNotes) IsRetired(current Producer) bool { return n.Retired != nil && *n.Retired == current }
 
-// LastUseAtBroker returns the latest known use of an id of the broker, or zero. The broker tells only its current producer,
-// and when its latest transaction began. It forgets that time in each InitProducerId, including those of kcoord.
+// LastUseAtBroker returns when an id that the broker owns was last used, or zero if that is unknown. The broker reports only the
+// id's current producer, and when its latest transaction began. It forgets that time in each InitProducerId, including those that
+// kcoord sends.
 func (n MoveNotes) LastUseAtBroker(current Producer, began time.Time) time.Time {
 	if began.IsZero() && (n.IsRetired(current) || n.NeedsKcoord && current == n.Next) {
 		return n.LastUsed
@@ -73,7 +78,8 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 	return Result{none}
 }
 
-// retired returns the producer that an id has at its owner for as long as it is retired, or nil. h may be nil.
+// retired returns the id's current producer at kcoord or at the broker if the id is retired. Otherwise it returns nil. h may be
+// nil.
 func (e *entry) retired(h *producerChange) *Producer {
 	switch {
 	case h == nil || h.Retired == nil:

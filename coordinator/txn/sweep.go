@@ -14,13 +14,13 @@ type Check struct{ TransactionalID string }
 // Entity is part of Request.
 func (r Check) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// ShareCalendar sets the function that returns the time until a retention time has certainly reached its end. After a jump of
-// the clock, that can be later than the date suggests. Like the time, it is an input of the machine.
+// ShareCalendar sets the function that returns how long it takes until a retention time has certainly passed. After a jump of the
+// clock, that can be longer than the end date suggests. Like the current time, the function's result is an input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
 
-// untilExpiry returns the time until an id expires that was last used at a date.
+// untilExpiry returns how long it takes until an id expires, given the time of its last use.
 func (m *Machine) untilExpiry(used time.Time) time.Duration {
 	return m.until(used.Add(m.cfg.Expiration), m.cfg.Expiration)
 }
@@ -67,7 +67,8 @@ func (m *Machine) check(e *entry, out *output) Response {
 	return Result{none}
 }
 
-// expire deletes an id, or sets its timer again if that is too early. If its producer returns, it gets INVALID_PRODUCER_ID_MAPPING.
+// expire deletes an id, or sets its timer again if the id has not expired yet. If the producer of a deleted id returns, it gets
+// INVALID_PRODUCER_ID_MAPPING.
 func (m *Machine) expire(e *entry, out *output) {
 	t := m.hard.Txn(e.id)
 	if t == nil || !state.Dead.Follows(t.Status) {

@@ -50,10 +50,12 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	e.Msg("the finalized version has changed")
 }
 
-// ownFeatures are the features that change what kcoord does. Kafka's tool would change the others in the cluster.
+// ownFeatures are the features that change what kcoord does. For any other feature, Kafka's tool kafka-features would change the
+// cluster instead of kcoord.
 var ownFeatures = []metadataversion.Feature{metadataversion.TransactionVersion, metadataversion.GroupVersion}
 
-// noteLevels returns a shell comment with the levels that an undo does not restore, or "".
+// noteLevels returns a shell comment that lists the feature levels that undoing a change does not restore, or "" if there are
+// none.
 func noteLevels(before, afterUndo metadataversion.Levels) (note string) {
 	for _, f := range ownFeatures {
 		if before[f] != afterUndo[f] {

@@ -73,7 +73,8 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	v.changing.Lock()
 	defer v.changing.Unlock()
 	if _, replicated := v.o.Backend.(term); replicated {
-		// A deposed leader must not answer, even if the request writes nothing. So each request passes a shard's gate first.
+		// A node that has lost the leadership of its quorum must not answer, even if the request writes nothing. So each request
+		// first flushes a shard, which fails on such a node.
 		if err := flush(v.shards[:1]); err != nil {
 			return nil, err
 		}
@@ -105,8 +106,8 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	return res, v.downgrade(ctx, c, res)
 }
 
-// lowers reports whether a change may need a rewrite. Even a target with the same version may need one if it names a
-// patch release: the latest release with this version may read more than the patch release.
+// lowers reports whether a change may need a rewrite of records. That includes a target with the same version if the target names
+// a patch release. Such a release may be unable to read records that the latest release with this version can read.
 func lowers(from, to metadataversion.Target) bool {
 	if to.Version < from.Version || to.Version == from.Version && to.Release.Patch >= 0 {
 		return true

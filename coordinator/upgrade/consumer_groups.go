@@ -19,8 +19,9 @@ func (v *Versions) CheckConsumerGroups() error {
 	return nil
 }
 
-// withoutUnreadable turns off consumer groups if a rewrite for the target deletes their records. Kafka allows them at any
-// metadata.version, but the rewrite must not delete the records of groups that are still served.
+// withoutUnreadable returns the target with group.version 0 if its metadata.version is so old that a rewrite deletes the records
+// of consumer groups. Kafka allows consumer groups at any metadata.version, but the rewrite must not delete the records of groups
+// that are still served.
 func withoutUnreadable(to metadataversion.Target) metadataversion.Target {
 	if to.Version < metadataversion.GroupVersion.Since(1) {
 		to.Levels[metadataversion.GroupVersion] = 0

@@ -16,11 +16,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// LedgerShard holds the ledger. It is not a partition of a topic, so Kafka's clients never see it.
+// LedgerShard holds the ledger, the record with the finalized version. The shard is not a partition of a topic, so Kafka's
+// clients never see it.
 const LedgerShard storage.ShardID = 1<<16 - 1
 
-// ledgerKey is the key of the only record in LedgerShard. It does not begin with a type of Kafka's records, so indexes
-// treat it as an orphan.
+// ledgerKey is the key of the only record in LedgerShard. It does not begin with a type of Kafka's records, so indexes assign it
+// to no group or transactional id.
 var ledgerKey = []byte("kcoord.versions")
 
 // ledgerFormat is the format of the record's value, which is JSON.
@@ -50,7 +51,7 @@ type ledger struct {
 	LostEpochs             bool              `json:"lost_epochs,omitempty"` // see hasLostEpochs
 }
 
-// hasLostEpochs returns Finalized.HasLostEpochs. Once it is true, it stays so.
+// hasLostEpochs returns Finalized.HasLostEpochs. Once the result is true, it stays true.
 func (l *ledger) hasLostEpochs() bool {
 	deletes := func(r *Rewrite) bool { return r != nil && (r.plansDeletions || r.Deleted > 0) }
 	return l.LostEpochs || deletes(l.Rewrite) || deletes(l.Last)
@@ -102,11 +103,13 @@ type Finalized struct {
 	Version metadataversion.Version
 	Levels  metadataversion.Levels
 	Epoch   int64 // grows with each change
-	// PrefersCluster is true if kafka-features means the cluster by default. Older releases created data without it.
+	// PrefersCluster is true if requests from the tool kafka-features apply to the cluster by default, and not only to kcoord. It
+	// is false in data that older releases have created.
 	PrefersCluster bool
-	// ClusterHadGroupVersion is true if the cluster had turned on group.version while it could still go back to Kafka 3.
+	// ClusterHadGroupVersion is true if the cluster had group.version turned on at a time when it could still be downgraded to
+	// Kafka 3.
 	ClusterHadGroupVersion bool
-	// HasLostEpochs is true if a downgrade has ever deleted records. They may have had the epochs of consumer groups.
+	// HasLostEpochs is true if a downgrade has ever deleted records. These records may have stored the epochs of consumer groups.
 	HasLostEpochs bool
 }
 
@@ -239,20 +242,21 @@ func (v *Versions) NoteRestore(ends map[storage.ShardID]storage.Offset) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	l := v.ledger.with(v.Finalized())
-	// The checkpoint of a downgrade contains the request for it, which must not be carried out again.
+	// Clear Pending. A checkpoint from before a downgrade contains the request for that downgrade, which must not run again after
+	// a restore.
 	l.Restored, l.Pending = ends, nil
 	return v.store(l)
 }
 
-// Pending returns the change that the cluster may have accepted, and that kcoord has not followed yet, or nil. A
-// restore and each change of the version end it.
+// Pending returns the change of features that the cluster may have accepted, but that kcoord has not applied yet, or nil. A
+// restore clears it, and so does each change of the version.
 func (v *Versions) Pending() *features.Request {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.ledger.Pending
 }
 
-// SetPending stores the result of Pending, and waits until it is durable.
+// SetPending stores the change that Pending returns from now on, and waits until it is durable.
 func (v *Versions) SetPending(r *features.Request) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -270,8 +274,9 @@ func (v *Versions) NoteClusterGroupVersion(had bool) error {
 	return v.store(l)
 }
 
-// NoteMoves must succeed before a move is logged, because a leader of 0.7.0 resumes no move without the note. That release removes
-// the note when all moves have ended. NoteMoves waits for the disk only if the note is missing.
+// NoteMoves sets the flag kcoord.moves in the ledger. It must succeed before a move between kcoord and the broker is logged,
+// because a leader that runs release 0.7.0 resumes moves only if the flag is set. That release clears the flag when all moves
+// have ended. NoteMoves waits for the disk only if the flag is not set yet.
 func (v *Versions) NoteMoves() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -52,8 +52,8 @@ type place struct {
 	at    storage.Offset
 }
 
-// report is a file with one line for each record that loses something. The first loss creates it. Each record is listed
-// once, even if the rewrite is retried or continued by another process.
+// report is a file with one line for each record that loses data in a downgrade. The file is created at the first loss. Each
+// record is listed once, even if the rewrite is retried or continued by another process.
 type report struct {
 	path string // "": there is no file, and losses are only counted
 	f    *os.File

@@ -72,7 +72,8 @@ const maxPasses = 3
 // This method goes through a shard until there is nothing left to rewrite. Then it removes the obsolete records from
 // the log.
 func (w *rewriter) passes(s *Shard) (finished bool, err error) {
-	// Records that were decided in the old version must be durable, or the compactor does not show them.
+	// Wait until the records that the shard has appended in the old version are durable. Otherwise the compactor does not show
+	// them.
 	if err := flush([]*Shard{s}); err != nil {
 		return false, err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// ErrOtherLog means that a log lacks records of a checkpoint, or has other records in their place.
+// ErrOtherLog means that a checkpoint was not taken from this log: some of its records are missing from the log, or differ there.
 var ErrOtherLog = errors.New("the checkpoint was not taken from it")
 
 // stoppedLog is a backend that no coordinator uses.
@@ -113,7 +113,7 @@ func readShard(b stoppedLog, id storage.ShardID) (s shardRecords, err error) {
 	})
 }
 
-// continues reports whether appending to an earlier log can have led to this one.
+// continues reports whether s can be the result of appending records to the log earlier.
 func (s shardRecords) continues(earlier shardRecords) bool {
 	for at, r := range s.byOffset {
 		old := earlier.byOffset[at]
@@ -162,7 +162,8 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 	return lost, nil
 }
 
-// checkWholeGroups fails if an interrupted rewrite has deleted a part of a consumer group. The group's own record goes first.
+// checkWholeGroups fails if an interrupted rewrite has deleted only a part of a consumer group. The rewrite deletes the group's
+// ConsumerGroupMetadata record first, so such a group has other records but not that one.
 func (u *undo) checkWholeGroups(id storage.ShardID, log metadataversion.Log, now shardRecords) error {
 	if u.now.Rewrite == nil || u.now.Features[metadataversion.GroupVersion.String()] != 0 {
 		return nil
@@ -182,7 +183,7 @@ func (u *undo) checkWholeGroups(id storage.ShardID, log metadataversion.Log, now
 	return nil
 }
 
-// consumerGroupOf returns the group of a key that a downgrade to group.version 0 deletes.
+// consumerGroupOf returns the group of a key, if a downgrade to group.version 0 deletes that key.
 func (u *undo) consumerGroupOf(id storage.ShardID, log metadataversion.Log, key []byte) (group string, ok bool) {
 	if u.classicOnly.Rewrite(nil, log, key, nil).Action != metadataversion.Delete {
 		return "", false
@@ -191,7 +192,7 @@ func (u *undo) consumerGroupOf(id storage.ShardID, log metadataversion.Log, key 
 	return string(entity), class != storage.Orphan
 }
 
-// isRewritten reports whether a value is an old record in the format of an older version.
+// isRewritten reports whether value is the result of rewriting the record old for an older version.
 func (u *undo) isRewritten(log metadataversion.Log, old storage.Record, value []byte) bool {
 	if bytes.Equal(old.Value, value) {
 		return false
@@ -203,7 +204,8 @@ func (u *undo) isRewritten(log metadataversion.Log, old storage.Record, value []
 	})
 }
 
-// writeLedger ends the downgrade. It keeps a higher version than the checkpoint's, because later records may need it.
+// writeLedger ends the downgrade by storing the checkpoint's version. If the current version is higher, it keeps that one,
+// because later records may need it.
 func (u *undo) writeLedger() error {
 	f, nowErr := u.now.finalized()
 	before, err := u.before.finalized()
@@ -216,7 +218,8 @@ func (u *undo) writeLedger() error {
 	}
 	l := u.now.with(f)
 	l.Rewrite, l.Last, l.Pending = nil, u.before.Last, nil
-	// The time of the latest record says up to when a log is complete, so the ledger keeps its time.
+	// The new ledger record keeps the old one's timestamp, because the latest timestamp in a log says up to when the log is
+	// complete.
 	var written time.Time
 	readErr := u.current.Latest(LedgerShard, func(_ storage.Offset, r storage.Record) error {
 		written = r.Time

@@ -27,7 +27,8 @@ type Group struct {
 	joining  int                // members with a parked JoinGroup
 	unsynced int                // members that have not synced in this generation
 	support  map[string]int     // protocol → number of members that support it
-	// isFromRecord means that members of this generation were loaded. A record has only one protocol of each member.
+	// isFromRecord means that members of this generation were loaded from the group's record, which stores only one protocol for
+	// each member.
 	isFromRecord bool
 
 	bytes         int // memory of the members, including pending ones
@@ -184,7 +185,7 @@ func (g *Group) record() state.Record {
 	return state.Record{Kind: state.KindGroup, Group: g.id, Classic: c}
 }
 
-// written returns a member with its metadata for a protocol, which may be nil.
+// written returns the member as the group's record stores it, with its metadata for the given protocol. The protocol may be nil.
 func (mb *member) written(protocol *string) state.Member {
 	return state.Member{
 		ID: mb.id, InstanceID: mb.instance, ClientID: mb.clientID, ClientHost: mb.clientHost,

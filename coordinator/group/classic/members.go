@@ -61,7 +61,8 @@ func (g *Group) index(mb *member) {
 	}
 }
 
-// remove removes a member that has no parked requests, and ends its session. The argument because is for the history.
+// remove removes a member that has no parked requests, and ends its session. The argument because is the reason that the group's
+// history shows.
 func (g *Group) remove(s *Step, mb *member, because string) {
 	s.Timers.cancel(&mb.session)
 	g.changes++
@@ -87,7 +88,8 @@ func (g *Group) remove(s *Step, mb *member, because string) {
 	}
 }
 
-// replace replaces a static member by one with a new id. Kafka keeps the old client (KAFKA-15704).
+// replace replaces a static member by one with a new member id, and the client id and host of c. Kafka keeps the old client id
+// and host (KAFKA-15704).
 func (g *Group) replace(old *member, id string, c Client) *member {
 	mb := &member{
 		id: id, instance: old.instance, clientID: c.ID, clientHost: c.Host,
@@ -158,8 +160,8 @@ func (mb *member) metadata(protocol *string) []byte {
 	return nil
 }
 
-// Holder returns the generation and the protocol in which a member got its assignment. The code says why there is no
-// such member.
+// Holder returns the generation and the protocol in which a member got its assignment. If the member does not exist or is fenced,
+// it returns an error code instead.
 func (g *Group) Holder(id string, instance *string) (generation int32, protocol string, code int16) {
 	if _, code = g.check(id, instance); code != none || g.protocol == nil {
 		return 0, "", code

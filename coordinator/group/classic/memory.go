@@ -10,18 +10,19 @@ const (
 	// The memory of a member and of a protocol, without their strings and bytes.
 	memberBytes   = 512
 	protocolBytes = 128
-	// restoredGrowth is the factor by which a loaded member may grow regardless of the limit. Its record has only one of
-	// its protocols.
+	// restoredGrowth is the factor by which the protocols of a loaded member may grow regardless of Config.MaxMemberBytes. The
+	// group's record stores only one of the member's protocols, and its next JoinGroup brings all.
 	restoredGrowth = 8
-	// usualClientID is the longest client id with which a static member may restart regardless of the limit.
+	// usualClientID is the length of the longest client id with which a static member may restart regardless of
+	// Config.MaxMemberBytes.
 	usualClientID = 256
 )
 
 // Refusal reports a JoinGroup or SyncGroup that would have exceeded Config.MaxMemberBytes.
 type Refusal = kind.Refusal
 
-// MemberBytes returns how much the group counts against Config.MaxMemberBytes. The hard state keeps the written
-// generation in memory, so its size counts until the next one is written.
+// MemberBytes returns how many bytes the group counts against Config.MaxMemberBytes. The latest written generation stays in
+// memory until the next one is written, so the result is at least its size.
 func (g *Group) MemberBytes() int { return max(g.bytes, g.writtenBytes) }
 
 // size returns the memory of a member without its assignment.
@@ -65,8 +66,8 @@ func (g *Group) mayJoin(s *Step, ps []protocol, r Join) bool {
 	return growth <= 0 || g.mayGrow(s, growth, 1, r.Client)
 }
 
-// mayAssign reports whether the node has memory for the leader's assignments. Those of the written generation's size
-// always fit, so that a group survives a rebalance.
+// mayAssign reports whether the node has memory for the leader's assignments. They always fit if they are no larger than those of
+// the latest written generation, so that a group survives a rebalance.
 func (g *Group) mayAssign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignment) bool {
 	size := 0
 	for _, a := range assignments {

@@ -15,7 +15,8 @@ func (g *Group) Roster() kind.Roster {
 	return r
 }
 
-// RejoinParked tells the members with parked requests to join again, because a group of another kind has taken them over.
+// RejoinParked tells the members with parked requests to join again, because a group of another kind has taken over these
+// members.
 func (g *Group) RejoinParked(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 
 // Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
@@ -43,8 +44,8 @@ func Adopt(s *Step, id string, r kind.Roster) *Group {
 	return g
 }
 
-// isFromBeforeAdoption reports whether the protocol in a SyncGroup can stem from the consumer group. That group gave each
-// member its own first protocol (KAFKA-21858).
+// isFromBeforeAdoption reports whether a member may have got the protocol in its SyncGroup from the consumer group that this
+// group has replaced. The consumer group answered each member with that member's own first protocol (KAFKA-21858).
 func (g *Group) isFromBeforeAdoption(mb *member, protocol string) bool {
 	isAdopted := g.state == preparingRebalance && g.latest.Cause == kind.ProtocolChanged
 	return isAdopted && (mb.isRestored || mb.offers(protocol))

@@ -50,8 +50,8 @@ func (g *Group) countSupport(mb *member, by int) {
 	}
 }
 
-// supports reports whether all members may support one of these protocols. Loaded members may support any protocol, so
-// removeIncompatible decides after they have joined again.
+// supports reports whether one of the protocols ps is supported by all members. It accepts any protocol if the members were
+// loaded from a record, because their other protocols are unknown. removeIncompatible then decides after they have joined again.
 func (g *Group) supports(protocolType string, ps []protocol) bool {
 	if g.state == empty {
 		return protocolType != "" && len(ps) > 0
@@ -62,8 +62,8 @@ func (g *Group) supports(protocolType string, ps []protocol) bool {
 	return protocolType == g.protocolType && slices.ContainsFunc(ps, func(p protocol) bool { return g.support[p.name] == len(g.sorted) })
 }
 
-// removeIncompatible refuses the members that share no protocol with the others. It prefers earlier members to new ones,
-// and then those with the protocol of the loaded generation.
+// removeIncompatible refuses the members that share no protocol with the others. It keeps existing members rather than new ones.
+// Within each of these sets, it prefers members that support the protocol of the loaded generation.
 func (g *Group) removeIncompatible(s *Step) {
 	support, kept := map[string]int{}, 0
 	keep := func(mb *member) {

@@ -22,8 +22,8 @@ type Codec struct {
 	offsets offsetEncoder
 }
 
-// Index returns the group of a key. A key without a readable group is an orphan. Records of which a group can have many
-// are not read when the shard opens.
+// Index returns the group and the storage class of a key. If the key names no readable group, the class is Orphan. Record types
+// that can occur many times in a group get the class Body, so they are not read when the shard opens.
 func Index(_ storage.ShardID, key []byte) (entity []byte, class storage.Class) {
 	group, t, err := groupmeta.GroupOfKey(key)
 	if err != nil {

@@ -190,8 +190,8 @@ func (g *Group) GoesBack(r *Record) bool {
 	return t != nil && r.Offset.Offset < t.parts[i].offset
 }
 
-// Continues reports whether a partition has a committed offset, and neither the offset nor the leader epoch of a commit
-// is lower. The Group may be nil.
+// Continues reports whether a partition has a committed offset, and the given offset and leader epoch are at least as high as the
+// committed ones. The Group may be nil.
 func (g *Group) Continues(topic string, partition int32, offset int64, leaderEpoch int32) bool {
 	if g == nil {
 		return false
@@ -200,7 +200,8 @@ func (g *Group) Continues(topic string, partition int32, offset int64, leaderEpo
 	return t != nil && offset >= t.parts[i].offset && (leaderEpoch < 0 || leaderEpoch >= t.parts[i].leaderEpoch)
 }
 
-// Habits is an iterator over the habits of the committed offsets. The caller may change them, because they are soft state.
+// Habits is an iterator over the history.Habit of each committed offset, which tracks how its partition is usually committed. The
+// caller may change them, because they are never stored.
 func (g *Group) Habits(visit func(*history.Habit) bool) {
 	for _, t := range g.sortedTopics() {
 		for i := range t.parts {
@@ -211,7 +212,8 @@ func (g *Group) Habits(visit func(*history.Habit) bool) {
 	}
 }
 
-// HabitOf returns the committed offset of a partition, and its habit for the caller to change. The habit is nil if there is no offset.
+// HabitOf returns the committed offset of a partition and its history.Habit, which the caller may change. The habit is nil if
+// there is no offset.
 func (g *Group) HabitOf(topic string, partition int32) (offset int64, habit *history.Habit) {
 	t, i := g.current(topic, partition)
 	if t == nil {

@@ -143,8 +143,9 @@ func (s *Groups) endTransaction(offset storage.Offset, marker *Record) {
 	}
 }
 
-// Outcome returns the wanted ones among the pending offsets of a producer that would take effect if its transaction
-// committed now. There is one list for each group, in the order of their ids. The records no longer belong to the transaction.
+// Outcome returns the pending offsets of a producer that would take effect if its transaction committed now, and for which
+// isWanted is true. There is one list for each group, in the order of the group ids. The returned records are not marked as
+// transactional.
 func (s *Groups) Outcome(producerID int64, isWanted func(*Group, Record) bool) (all [][]Record) {
 	p := s.producers[producerID]
 	if p == nil {

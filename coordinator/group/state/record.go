@@ -68,7 +68,8 @@ type Offset struct {
 	TopicID     [16]byte  // zero if not known
 	// At is the offset of the record in the log. It is 0 until the record is applied.
 	At storage.Offset
-	// Habit is soft state for the history. It is never stored, so it is zero for a record from the log.
+	// Habit tracks how the partition is usually committed, so that the history can notice unusual commits. It is never stored, so
+	// it is zero for a record from the log.
 	Habit history.Habit
 }
 

@@ -49,7 +49,8 @@ type Directory[E Entity] struct {
 
 	recent E // the latest result of Find, because a step looks up the same entity several times
 
-	// The idle entities: those that no request has used since they were loaded, and the others by Entry.Stored.
+	// The lists of idle entities. unused holds those that no request has used since they were loaded. The others are in stored or
+	// unstored, depending on Entry.Stored.
 	unused, unstored, stored lru
 	evictions                int64
 
@@ -191,8 +192,8 @@ func (d *Directory[E]) EvictTransient(durable storage.Offset, before time.Time) 
 // Expired must be called in the step that deletes an entity for lack of use.
 func (d *Directory[E]) Expired(e E) { d.expired = append(d.expired, e) }
 
-// EvictExpired evicts the expired entities whose records have offsets below the argument. It leaves those that are busy or stored
-// again to Evict.
+// EvictExpired evicts the expired entities whose records all have offsets below durable. It skips those that are busy or have
+// been stored again, which Evict handles later.
 func (d *Directory[E]) EvictExpired(durable storage.Offset) {
 	for ; len(d.expired) > 0; d.expired = d.expired[1:] {
 		e := d.expired[0]

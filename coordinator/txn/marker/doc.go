@@ -14,8 +14,9 @@
 //
 // # The order
 //
-// A commit's marker for a group of the broker comes last. If kcoord were lost before the others, the operator would abort the
-// records, and their input would be skipped. That marker also waits for missing partitions (Options.MissingOutputs).
+// A commit's marker for a group of the broker is written last. If it came first and kcoord were lost before it wrote the other
+// markers, the operator would abort the output records while their input offsets stay committed. That input would be skipped.
+// The group's marker also waits for missing partitions (Options.MissingOutputs).
 //
 // # Retries
 //

@@ -8,11 +8,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// MaxFollowedEpoch limits how far the markers at the brokers raise the coordinator epoch. From there on it grows only by
-// one, so a tool that writes a marker with a very high epoch cannot exhaust it.
+// MaxFollowedEpoch is the highest epoch at the brokers to which the coordinator epoch jumps. Above it, the coordinator epoch
+// grows only in steps of one. So a tool that writes a marker with a very high epoch cannot use up all epochs.
 const MaxFollowedEpoch = math.MaxInt32 - 1<<26
 
-// maxLeap limits by how much overtake can exceed a partition's epoch.
+// maxLeap limits how far one call of overtake raises the coordinator epoch, and thus how far it can overshoot a partition's
+// epoch.
 const maxLeap = 1 << 24
 
 // ExceedEpoch makes the coordinator epoch higher than one that a partition has seen. It needs Options.RaiseEpochAbove.
@@ -32,9 +33,9 @@ func (s *Sender) ExceedEpoch(seen int32) error {
 	return nil
 }
 
-// overtake raises the coordinator epoch after a partition has refused it. A deposed leader cannot store an epoch, so it
-// stays fenced. For any other node, the partition's epoch is from before a restore. The refusal does not name that epoch,
-// so the leap doubles with each attempt.
+// overtake raises the coordinator epoch after a partition has refused it as too low. A former leader of a quorum cannot store a
+// new epoch, so it stays fenced. On any other node, the refusal means that the partition saw a higher epoch before kcoord was
+// restored. The refusal does not name that epoch, so the increment leap doubles with each attempt.
 func (s *Sender) overtake(refused, leap int32) {
 	seen := refused
 	if refused < MaxFollowedEpoch {

@@ -10,8 +10,9 @@ func (j *job) commitsOffsetsAtBroker(p *target) bool {
 	return j.Commit && p.topic == txn.BrokerOffsetsTopic
 }
 
-// mustWait reports whether a marker would commit offsets at the broker while the Sender still works on the transaction's
-// records. A deleted partition counts until the node has stored its marker, and missingOutputs takes over. REQUIRES mu.
+// mustWait reports whether marker p must wait, because it would commit offsets at the broker before the transaction's records
+// have their markers. A deleted partition also delays p until the node has stored that partition's marker. From then on,
+// missingOutputs decides. REQUIRES mu.
 func (j *job) mustWait(p *target) bool {
 	return j.commitsOffsetsAtBroker(p) && slices.ContainsFunc(j.targets, func(other target) bool {
 		isStored := other.state == deleted && other.reported && !j.reporting

@@ -26,7 +26,8 @@ type Survey struct {
 	Hidden txn.Topics
 }
 
-// StateOf returns the state of a producer id in a partition. It has no epochs if the partition does not know the producer id.
+// StateOf returns the state of a producer id in a partition. Both epochs in the result are -1 if the partition does not know the
+// producer id.
 func (s Survey) StateOf(id txn.ProducerID, topic string, partition int32) PartitionState {
 	for _, p := range s.Producers[id] {
 		if p.Topic == topic && p.Partition == partition {
@@ -45,7 +46,8 @@ type PartitionState struct {
 	IsOpen     bool      // records wait for a marker
 	// CoordinatorEpoch is that of the latest marker, or -1 if the partition remembers none.
 	CoordinatorEpoch int32
-	// Last is the time of the latest record or marker. Producers choose the time of records, and brokers that of markers.
+	// Last is the time of the latest record or marker. A record's time comes from its producer, and a marker's time from the
+	// broker.
 	Last time.Time
 }
 

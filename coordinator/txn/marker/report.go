@@ -34,7 +34,8 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	var topics []txn.Topic
 	for i := range j.targets {
 		p := &j.targets[i]
-		// A commit keeps its shards of groups until it is complete, because the mirror must not copy their offsets before.
+		// Do not report a commit's written markers for shards of groups before the whole commit is complete. While the
+		// transaction lists these shards, kcoord does not copy their offsets to the broker.
 		if p.state != state || p.reported || state == written && j.Commit && p.topic == txn.OffsetsTopic {
 			continue
 		}

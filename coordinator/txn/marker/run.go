@@ -25,7 +25,8 @@ type node struct {
 	next chan *batch // has room for one batch, and is empty unless the node is busy
 }
 
-// newNode starts the goroutine that writes a broker's batches. A new one for each batch would have to grow its stack again.
+// newNode starts the goroutine that writes a broker's batches. A new goroutine for each batch would have to grow its stack each
+// time.
 func (s *Sender) newNode() *node {
 	n := &node{next: make(chan *batch, 1)}
 	s.done.Go(func() {
@@ -221,8 +222,8 @@ func (s *Sender) dispatch(now time.Time) {
 	}
 }
 
-// awaitsBusyBrokers reports whether a job has pending markers, and all of them are for brokers with a request in flight. Their
-// responses wake run, which visits all jobs each time. REQUIRES mu.
+// awaitsBusyBrokers reports whether a job has pending markers, and all of them are for brokers with a request in flight. Such a
+// job needs no timer, because each response wakes the method run, which then visits all jobs. REQUIRES mu.
 func (s *Sender) awaitsBusyBrokers(j *job) (awaits bool) {
 	for i := range j.targets {
 		p := &j.targets[i]

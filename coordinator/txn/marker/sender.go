@@ -53,15 +53,15 @@ type Options struct {
 	Groups int
 	// Report sends a request to the transaction's shard. reply is called once. It must not block.
 	Report func(req txn.Request, reply func(error))
-	// MissingOutputs returns the partitions, such as "orders-0", that a commit has reported as deleted, but that its offsets
-	// must still wait for. It must not block. Nil: there are none.
+	// MissingOutputs returns the partitions of a commit, such as "orders-0", that were reported as deleted, but still delay the
+	// marker for the commit's offsets. It must not block. If it is nil, there are no such partitions.
 	MissingOutputs func(txn.Attempt) []string
 	// CoordinatorEpoch is sent with every marker. It must be higher than that of any earlier Sender, because partitions
 	// refuse markers with a lower one.
 	CoordinatorEpoch int32
-	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and than seen. All later Senders
-	// must start above it. It must fail if this node has been deposed. Nil: the Sender increments the epoch after a lost
-	// response, and a marker waits while its partition has seen a higher epoch.
+	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. All
+	// later Senders must start above it. It must fail if this node is no longer the leader of its quorum. If it is nil, the
+	// Sender increments the epoch after a lost response, and a marker waits while its partition has seen a higher epoch.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	Log             zerolog.Logger
 }

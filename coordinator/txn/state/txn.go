@@ -15,8 +15,8 @@ type Txn struct {
 	// Previous is the previous producer id, if its producer may repeat the request for the current id after a lost
 	// response. Otherwise it is the current producer id, as in Kafka, or NoProducerID.
 	Previous ProducerID
-	// Next is the producer id after this transaction, if the transaction ended in the last epoch. NextEpoch belongs to
-	// two-phase commit (KIP-939). kcoord reads it, but does not write it.
+	// Next is the producer id after this transaction, if the transaction ended in the last epoch. NextEpoch belongs to two-phase
+	// commit (KIP-939). kcoord reads NextEpoch, but does not write it.
 	Next      ProducerID
 	NextEpoch Epoch
 	Timeout   time.Duration
@@ -71,7 +71,8 @@ func (t *Txn) With(topics Topics, version int16, now time.Time) Txn {
 	if t.Status != Ongoing {
 		n.Topics, n.Started = nil, n.Updated
 	}
-	// The producer knows its id, so no request with the previous id can be a retry.
+	// This request shows that the producer has got its current producer id. So a later request with the previous id cannot be a
+	// retry.
 	n.Previous, n.Version = t.Producer.ID, version
 	n.Topics = n.Topics.With(topics)
 	return n

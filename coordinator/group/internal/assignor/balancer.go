@@ -12,8 +12,8 @@ const maxPasses = 16
 type balancer struct {
 	*plan
 	load []int32 // by member
-	// ranks has a heap for each cohort. An entry is stale once its member's load has changed. Between two topics, each
-	// member has an entry that is not stale.
+	// ranks has a heap for each cohort (members with equal subscriptions). An entry is stale once its member's load has changed.
+	// Whenever a topic is finished, each member has an up-to-date entry.
 	ranks []rankHeap
 
 	// The rest describes the current topic.
@@ -68,8 +68,8 @@ type giver struct {
 	partitions []int
 }
 
-// level moves partitions from the most loaded owners to the least loaded subscribers, until their loads differ by at
-// most one. Owners with equal loads give in turn, each its highest partition. It reports whether a partition moved.
+// level moves partitions from the most loaded owners to the least loaded subscribers, until their loads differ by at most one.
+// Owners with equal loads take turns, and each gives up its highest partition. level reports whether a partition moved.
 func (b *balancer) level(t *topic) (moved bool) {
 	if b.isLevel(t) {
 		return false
@@ -99,7 +99,7 @@ func (b *balancer) level(t *topic) (moved bool) {
 	return true
 }
 
-// isLevel reports whether no owner in t has two partitions more than a subscriber.
+// isLevel reports whether every owner of a partition of t has at most one partition more than any subscriber of t.
 func (b *balancer) isLevel(t *topic) bool {
 	var most int32
 	for _, m := range t.owners {
@@ -142,7 +142,7 @@ func (b *balancer) begin(t *topic) {
 	b.heads.init()
 }
 
-// end ranks the members whose loads have changed since begin.
+// end updates the ranks of the members whose loads have changed since the call of begin.
 func (b *balancer) end() {
 	slices.Sort(b.changed)
 	for _, m := range slices.Compact(b.changed) {
@@ -150,7 +150,7 @@ func (b *balancer) end() {
 	}
 }
 
-// give makes the next taker the owner of a partition.
+// give assigns a partition to the least loaded subscriber of the current topic.
 func (b *balancer) give(t *topic, partition int) {
 	m := b.taker()
 	t.owners[partition] = m
@@ -159,8 +159,8 @@ func (b *balancer) give(t *topic, partition int) {
 	b.turn++
 }
 
-// taker returns the least loaded subscriber of the current topic. A subscriber joins the takers once they have reached
-// its load.
+// taker returns the least loaded subscriber of the current topic. The members in b.takers get partitions in turn. Another
+// subscriber is added to them once their loads have caught up with its load.
 func (b *balancer) taker() member {
 	if b.turn < len(b.takers) {
 		return b.takers[b.turn]

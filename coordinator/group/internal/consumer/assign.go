@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// maxInlineWork limits the assignments that a step computes itself: the sum of members, subscriptions and
-	// partitions.
+	// maxInlineWork is the size of the largest assignment that a step computes itself, without a Job. The size is the sum of the
+	// numbers of members, subscriptions and partitions.
 	maxInlineWork = 4096
 	// jobTimeout is the time after which a Job is repeated, because it may be lost.
 	jobTimeout = 30 * time.Second
@@ -120,7 +120,8 @@ func (j Job) Run() Result {
 	return result
 }
 
-// appendSubscription appends bytes that are equal only for equal subscriptions. UTF-8 never contains the separator.
+// appendSubscription appends an encoding of the member's subscription. Different subscriptions get different bytes, because UTF-8
+// never contains the separator 0xff.
 func (m subscriber) appendSubscription(b []byte) []byte {
 	b = append(b, m.regex...)
 	for _, name := range m.names {
@@ -143,8 +144,9 @@ func (in *snapshot) topicsOf(m subscriber, partitions map[assignor.TopicID]int32
 	return ids
 }
 
-// Assigned stores the result of a Job, unless the group has a target that is as new. It also accepts a Job that was
-// repeated. Otherwise a group would never get an assignment while each Job takes longer than jobTimeout.
+// Assigned stores the result of a Job, unless the group already has a target assignment of that epoch or a later one. It accepts
+// the result even if the Job has timed out and was repeated. Otherwise a group would never get an assignment while each Job takes
+// longer than jobTimeout.
 func (g *Group) Assigned(r Result) {
 	if r.input != nil && r.input.group == g && r.input.epoch > g.target.AssignmentEpoch {
 		g.storeTarget(r)

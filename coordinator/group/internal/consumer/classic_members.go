@@ -179,7 +179,7 @@ func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatRespon
 	return resp
 }
 
-// askToJoin returns the code that makes a classic member join again, and limits the time for that.
+// askToJoin returns the error code that makes a classic member join again, and sets a deadline for that join.
 func (g *Group) askToJoin(mb *member) int16 {
 	if !mb.deadline.Set() {
 		g.setDeadline(mb, joinTimeout)

@@ -16,10 +16,11 @@
 //
 // When a shard opens, it reads only two records of each group: the group epoch and the target's epoch. The last member
 // that leaves makes the epochs equal and sets the assignment's time to 0, as in Kafka. A group with members never
-// has both. So the shard knows which groups it must load without reading their members.
+// meets both conditions. So the shard knows which groups it must load without reading their members.
 //
 // No field of Kafka's records says since when a group is empty. But the last member that leaves raises the group epoch,
-// so the timestamp of that record tells the time. A move or a downgrade may write the record again, which only delays the expiry.
+// so the timestamp of that record tells the time. A change of the group's owner or a downgrade may write the record again, which
+// only delays the expiry.
 //
 // # Costs
 //

@@ -51,7 +51,8 @@ type Group struct {
 	// isIncomplete means that the target comes from a classic group that was rebalancing, or that it does not fit the
 	// topics. The step of the upgrade must raise the group epoch.
 	isIncomplete bool
-	// isDowngradePending means that the group may have missed its downgrade, because the topics were not known.
+	// isDowngradePending means that the group must check again whether to become a classic group. The topics may have been
+	// unknown at the last check.
 	isDowngradePending bool
 	changes            uint64          // counts the written records
 	latest             *kind.Rebalance // nil if there was none since the group was loaded
@@ -154,8 +155,8 @@ func (g *Group) raiseEpoch(cat *Catalog, cause kind.Cause, mb *member) {
 	}
 }
 
-// longAgo is the assignment's time in a group that has members, but no computed assignment. It allows the next
-// assignment at once, like the time 0, which marks an empty group.
+// longAgo is the stored time of the target assignment in a group that has members, but no computed assignment. It allows the next
+// assignment at once. The time 0 would allow that too, but 0 marks an empty group.
 const longAgo = 1
 
 // finish ends a step that may have changed the group.

@@ -29,8 +29,8 @@ func (r Heartbeat) Joins() bool { return r.MemberEpoch == joinEpoch }
 // Reply is the response to a Heartbeat.
 type Reply struct {
 	kmsg.ConsumerGroupHeartbeatResponse
-	// Resolve lists regular expressions of the group. The caller matches them against the topics that the member may
-	// describe, and sends the result. If it does not, a later reply asks again.
+	// Resolve lists regular expressions of the group. The caller matches them against the topics that the member may describe,
+	// and sends the matches to the group. If the group gets none, a later reply asks again.
 	Resolve []string
 
 	memberID string // MemberID points to it, which saves an allocation

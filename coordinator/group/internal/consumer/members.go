@@ -163,8 +163,8 @@ func sortedSet(names []string) []string {
 	return slices.Clone(slices.Compact(slices.Sorted(slices.Values(names))))
 }
 
-// subscription is like sortedSet, but it stops once the names exceed a record, which checkInfo then refuses. Sorting a
-// million names would block the shard for seconds.
+// subscription is like sortedSet, but it stops once the names are too large for a record, because checkInfo refuses them anyway.
+// Sorting a million names would block the shard for seconds.
 func subscription(names []string, maxBytes int) []string {
 	set, size := map[string]bool{}, 0
 	for _, name := range names {

@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// Obstacle returns why a group that was loaded from a broker's records cannot go on here, or "". checkSession does the
-// same for the session timeout of a classic member.
+// Obstacle returns why kcoord cannot take over a group that was loaded from a broker's records, or "". checkSession returns such
+// a reason for the session timeout of a classic member.
 func (g *Group) Obstacle(checkSession func(member string, timeout time.Duration) string) string {
 	cfg := &g.s.Config
 	switch {
@@ -40,7 +40,7 @@ func (g *Group) Obstacle(checkSession func(member string, timeout time.Duration)
 	return ""
 }
 
-// Needs returns what the members need at another coordinator.
+// Needs returns what the members require of the settings of another coordinator.
 func (g *Group) Needs() (n kind.Needs) {
 	for _, mb := range g.sorted() {
 		if name := mb.info.ServerAssignor; name.Valid {
@@ -53,8 +53,9 @@ func (g *Group) Needs() (n kind.Needs) {
 	return n
 }
 
-// Arrive writes a group that was loaded from a broker's records. The broker hashes topics in its own way, and a
-// different hash would start a rebalance. So Arrive replaces the hash if the target assignment fits today's topics.
+// Arrive writes the records of a group that kcoord takes over from a broker. The broker computes its hash of the subscribed
+// topics differently, and a changed hash would start a rebalance. So Arrive stores kcoord's hash if the target assignment matches
+// the current topics.
 func (g *Group) Arrive(records *state.Group) {
 	records.Others(func(r state.Record) {
 		if r.Type() != groupmeta.TypeConsumerGroupPartitionMetadata { // the hash has replaced it
@@ -85,8 +86,8 @@ func (g *Group) coversTopics(cat *Catalog) bool {
 	return len(targets) == g.scan.partitions
 }
 
-// Holder returns the epoch of a member, and its protocol if it is a classic member. The code says why there is no such
-// member.
+// Holder returns the epoch of a member, and its protocol if it is a classic member. If the member does not exist or is fenced, it
+// returns an error code instead.
 func (g *Group) Holder(id string, instance *string) (generation int32, protocol string, code int16) {
 	mb, failure := g.find(id, instance)
 	if failure != nil {
@@ -98,8 +99,8 @@ func (g *Group) Holder(id string, instance *string) (generation int32, protocol 
 	return mb.epoch, protocol, none
 }
 
-// Drain handles a heartbeat during a give-back. A member gets an empty assignment, and is removed when it has given up
-// its partitions. Its epoch does not change, so it can commit until then.
+// Drain handles a heartbeat while kcoord gives the group back to the broker. The member gets an empty assignment, and is removed
+// when it has given up its partitions. Its epoch does not change, so it can commit until then.
 func (g *Group) Drain(r Heartbeat) (*Reply, *Failure) {
 	mb, failure := g.find(r.MemberID, r.InstanceID)
 	if failure != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 )
 
-// MayCommit checks the member that commits offsets. If unlessOwner is true, the member has an old epoch, and the code
-// applies only if Owns is false for one of the partitions.
+// MayCommit checks the member that commits offsets. If unlessOwner is true, the commit has an old member epoch. The caller then
+// ignores the error code if Owns is true for all partitions of the commit.
 func (g *Group) MayCommit(c kind.Committer) (code int16, unlessOwner bool) {
 	mb := g.members[c.MemberID]
 	switch {
@@ -38,7 +38,7 @@ func (g *Group) Owns(c kind.Committer, topic string, id [16]byte, number int32) 
 	return found && h.since <= c.Epoch
 }
 
-// MayFetch checks the member that fetches offsets. Operators and classic members name none.
+// MayFetch checks the member that fetches offsets. Requests from operators and classic members have no member id.
 func (g *Group) MayFetch(memberID *string, epoch int32) int16 {
 	switch {
 	case memberID == nil && epoch <= 0:

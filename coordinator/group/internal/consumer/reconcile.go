@@ -67,7 +67,8 @@ func (g *Group) wants(cat *Catalog, mb *member, p partition) bool {
 	return cat == nil || exists && g.subscribes(mb, t.Name)
 }
 
-// withoutUnsubscribed takes away the topics that a member no longer wants, without waiting for the next target.
+// withoutUnsubscribed returns a member's assignment without the topics to which it no longer subscribes. It does not wait for the
+// next target assignment.
 func (g *Group) withoutUnsubscribed(cat *Catalog, mb *member, owned claims) current {
 	next := mb.current
 	kept, lost := mb.assigned.split(func(p partition) bool { return g.wants(cat, mb, p) })
@@ -105,11 +106,13 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 	return next
 }
 
-// mustWait reports whether a member gets no new partitions. Java's consumer throws after a minute without offsets, but waits for
-// partitions forever. Classic members do not throw.
+// mustWait reports whether a member must wait for new partitions, because it could not fetch their offsets now. Java's consumer
+// throws an exception after a minute without offsets, but waits for partitions forever. Classic members throw no such exception,
+// so they never wait.
 func (g *Group) mustWait(mb *member) bool { return !mb.isClassic() && g.s.OffsetsWait(g.id) }
 
-// withhold takes the stored partitions from a member that joins again, because it would ask for their offsets.
+// withhold clears the stored assignment of a member that joins again while the group's offsets cannot be fetched. Otherwise the
+// member would ask for the offsets of these partitions.
 func (g *Group) withhold(mb *member) {
 	if len(mb.assigned) > 0 && g.mustWait(mb) {
 		g.putCurrent(mb, current{epoch: mb.epoch, previous: mb.previous, state: unreleased, tags: mb.tags})

@@ -114,7 +114,8 @@ func (g *Group) deleteUnused(regex string) {
 	}
 }
 
-// deleteMember deletes a member's records, in the order that Kafka expects when it reads them. The argument because is for the history.
+// deleteMember deletes a member's records, in the order that Kafka expects when it reads them. The argument because is the reason
+// that the group's history shows.
 func (g *Group) deleteMember(mb *member, because string) {
 	g.stopTimers(mb)
 	g.index(mb, -1)

@@ -1,8 +1,9 @@
 package consumer
 
-// A member keeps its id when it joins again, so only its epoch marks a late commit as stale. A restored log does not show
-// which epochs were used after its end: it may even lack the group, or have been restored before. A downgrade deletes
-// the group's epoch too. So the first member of a group then gets an epoch from the clock, which advances by one each millisecond.
+// A member keeps its id when it joins again, so only its epoch marks a late commit as stale. A restored log does not show which
+// epochs were used after the backup: it may even lack the group, or have been restored before. A downgrade deletes the group's
+// epoch too. So after a restore or a downgrade, the first member of a group gets an epoch that is computed from the clock and
+// grows by one each millisecond.
 //
 // These epochs wrap after 12 days. That is safe, because a commit with a higher epoch than the member's is refused too.
 const (

@@ -36,7 +36,8 @@ type Step struct {
 	// SessionGrace is added to the sessions that RestartTimers starts.
 	SessionGrace time.Duration
 
-	// IsDraining is true in the steps of a give-back. The group keeps its kind, so that its members keep their epochs.
+	// IsDraining is true while kcoord removes the members to give the group back to the broker. The group does not become a
+	// classic group meanwhile, so that its members keep their epochs.
 	IsDraining bool
 
 	Report

@@ -12,10 +12,10 @@ import (
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
-// maxLag is how long a loaded group waits for the catalog to show the partitions that it has assigned.
+// maxLag is how long a group waits after its load until the catalog of topics lists all partitions that the group has assigned.
 const maxLag = 10 * time.Second
 
-// catalogLag tracks whether the catalog is older than the one that a loaded group has used before.
+// catalogLag tracks whether the current catalog of topics is older than the catalog that the group used before it was loaded.
 type catalogLag struct {
 	highest []partition // the highest assigned partition of each topic that the catalog has not shown yet
 	since   time.Time   // when the group first saw a catalog
@@ -36,8 +36,9 @@ func (g *Group) expectTargets() {
 	g.catalog() // the wait begins now if there is a catalog
 }
 
-// catalog returns the topics, or nil if they are not known. After a restart or a failover, the catalog may come from a
-// broker that lags. So it counts as not known while it lacks assigned partitions. After maxLag they count as deleted.
+// catalog returns the topics, or nil if they are not known. After a restart or a failover, the catalog may come from a broker
+// that lags. So catalog also returns nil while partitions that the group has assigned are missing from it. After maxLag, these
+// partitions count as deleted.
 func (g *Group) catalog() *Catalog {
 	cat, lag := g.s.Catalog(), &g.lag
 	if cat == nil || lag.highest == nil {
@@ -55,7 +56,7 @@ func (g *Group) catalog() *Catalog {
 	return cat
 }
 
-// topicScan sums up the subscribed topics in one catalog.
+// topicScan summarizes the group's subscribed topics, as one catalog lists them.
 type topicScan struct {
 	version    int64 // of the catalog
 	isDone     bool  // there was a scan
@@ -198,8 +199,8 @@ func (g *Group) Resolve(topics map[string][]string, tooSlow []string, version in
 	}
 }
 
-// hasUnwantedTarget reports whether a member with this regular expression has a target that is left from its earlier
-// subscription.
+// hasUnwantedTarget reports whether a member with this regular expression still has topics of its earlier subscription in its
+// target assignment.
 func (g *Group) hasUnwantedTarget(cat *Catalog, regex string) bool {
 	for _, mb := range g.members {
 		if mb.regex() != regex {

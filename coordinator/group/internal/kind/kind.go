@@ -32,7 +32,8 @@ type Roster struct {
 	Generation int32
 	Protocol   *string // of the generation; nil if it has none
 	Members    []Member
-	// Written has the members of the latest written generation. A rebalance may have cleared their assignments since.
+	// Written lists the members as the group's latest record stores them. A rebalance may since have cleared their assignments in
+	// memory.
 	Written []state.Member
 	// Settled means that the members' assignments are complete and up to date.
 	Settled  bool

@@ -1,7 +1,7 @@
 package kind
 
-// smallGrowth is how many bytes a step may add for each member when three quarters of the limit are in use. So clients
-// with large metadata cannot lock out ordinary consumers.
+// smallGrowth is how many bytes a step may still add for each member once three quarters of group.members.max.bytes are in use.
+// This reserves the last quarter, so that clients with large metadata cannot lock out ordinary consumers.
 const smallGrowth = 32 << 10
 
 // Refusal reports a request that would have exceeded group.members.max.bytes.
@@ -12,7 +12,8 @@ type Refusal struct {
 	Used   int // by all members of the node
 }
 
-// Exceeds reports whether it would exceed the limit if some members grew by r.Bytes together. A limit of 0 means none.
+// Exceeds reports whether the memory of all members would exceed the limit if the given number of members grew by r.Bytes in
+// total. A limit of 0 means no limit.
 func Exceeds(r Refusal, members, limit int) bool {
 	if limit == 0 || r.Bytes <= 0 {
 		return false

@@ -20,7 +20,8 @@ const (
 // Replaced is the value of Turnover.LeftBecause for a static member whose instance has joined with a new id.
 const Replaced = "was replaced by a client with the same instance id"
 
-// Predicate says what the member in a cause has done, for Turnover.LeftBecause. The client's reason may be nil.
+// Predicate returns the part of the cause's text that says what the member did, for Turnover.LeftBecause. It appends the client's
+// reason, which may be nil.
 func (c Cause) Predicate(reason *string) string {
 	_, predicate, _ := strings.Cut(string(c), "member ")
 	if text := Reason(reason); text != "" {
@@ -29,7 +30,7 @@ func (c Cause) Predicate(reason *string) string {
 	return predicate
 }
 
-// GivenBack is the reason why members leave during a give-back.
+// GivenBack is the reason with which members are removed while kcoord gives their group back to the broker.
 const GivenBack = "kcoord gives the group back to the broker"
 
 // Rebalance describes a rebalance, from its cause until the members can fetch their assignments. In a consumer group it

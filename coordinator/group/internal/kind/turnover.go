@@ -12,13 +12,14 @@ const maxTurnover = 16 << 10
 // return the new value.
 type Turnover struct {
 	Joined, Left []string
-	// LeftBecause has the predicate of a sentence for members in Left, such as "sent no heartbeat in time".
+	// LeftBecause maps members in Left to the reason why they left, such as "sent no heartbeat in time". Each reason continues a
+	// sentence whose subject is the member.
 	LeftBecause map[string]string
 
 	joinedBytes, leftBytes, becauseBytes int
 }
 
-// Join adds a new member. A member that returns with its id was never away.
+// Join adds a member to Joined. If the member is in Left, Join removes it from there instead, as if it had never left.
 func (t *Turnover) Join(id string) *Turnover {
 	if t == nil {
 		t = new(Turnover)
