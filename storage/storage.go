@@ -22,9 +22,9 @@ type Record struct {
 	Time time.Time
 	// Txn is the transaction that the record belongs to, if any.
 	Txn Txn
-	// Replaces is the distance back to an earlier record that has the same key and is no tombstone. It is 1 for the
-	// previous record of the log, and 0 if none is known. It only saves the log work, and is not stored. After a wrong
-	// value, pebblelog saves no work, and memlog panics.
+	// Replaces is the distance back to an earlier record that has the same key and is not a tombstone. It is 1 for the previous
+	// record of the log, and 0 if none is known. It is only a hint that saves the backend work, and is not stored. If it is
+	// wrong, pebblelog saves no work, and memlog panics.
 	Replaces int64
 }
 
@@ -155,7 +155,7 @@ type Located struct {
 	Record
 }
 
-// OrphanReader is the part of a Log that finds orphans by their keys.
+// OrphanReader is the part of a Log that finds orphans, which are the records without an entity, by their keys.
 type OrphanReader interface {
 	// LoadOrphans is like Load, for the orphans whose keys begin with one of the prefixes. It visits the prefixes in
 	// their order, and ignores pending records.

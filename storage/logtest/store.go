@@ -41,7 +41,7 @@ type Store struct {
 // Clean is called.
 type Factory func(t TB) *Store
 
-// OrphanShards is the lowest of the shards in which every key is an orphan.
+// OrphanShards is the first of the shards in which no key belongs to an entity.
 const OrphanShards storage.ShardID = 0x4000
 
 // Index is the storage.Index of the tests. It decodes the keys that the function Key returns.
@@ -68,7 +68,7 @@ type Durable struct {
 	appended *appended
 }
 
-// appended has the offset of the latest record with a value, by key.
+// appended maps each key to the offset of its latest record that has a value.
 type appended struct{ values map[string]storage.Offset }
 
 // NewDurable returns a Durable for a log that is durable up to end.
@@ -97,7 +97,7 @@ func (d *Durable) Call(end storage.Offset, err error) {
 	d.changed.Broadcast()
 }
 
-// Append appends a step to a log. Its records name those that they replace, if these were also appended through d.
+// Append appends a step to a log. It sets the field Replaces of each record, if the replaced record was also appended through d.
 func (d *Durable) Append(t TB, log storage.Log, recs []storage.Record) {
 	t.Helper()
 	if err := log.Append(d.withReplaces(recs, log.End())); err != nil {

@@ -120,7 +120,7 @@ func testSupersededTombstones(t *testing.T, f Factory) {
 	checkEachView(t, s, 0, func(log storage.Log) { expectRead(t, log, 0, "2 body e/a = 1") })
 }
 
-// testPendingOrphans checks that the rules for pending records also apply to orphans.
+// testPendingOrphans checks that the rules for pending records also apply to records that belong to no entity.
 func testPendingOrphans(t *testing.T, f Factory) {
 	orphan := func(value string) storage.Record {
 		return storage.Record{Key: []byte{77}, Value: []byte(value), Time: startTime}

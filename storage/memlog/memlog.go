@@ -171,7 +171,7 @@ func (l *Log) Append(recs []storage.Record) error {
 	return nil
 }
 
-// checkReplaces panics if the next record names a record that it does not replace.
+// checkReplaces panics if the field Replaces of the next record points to a record that it does not replace.
 func (s *shard) checkReplaces(r storage.Record) {
 	if r.Replaces == 0 {
 		return

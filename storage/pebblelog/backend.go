@@ -29,7 +29,8 @@ type Backend struct {
 	opts  Options
 	db    *pebble.DB
 	lock  io.Closer
-	// behind is nil unless the disk was full at the start. A write is durable only after its Wait.
+	// behind queues pebble's writes if the disk was full at the start, and is nil otherwise. A write is durable only after
+	// behind.Wait has returned.
 	behind *writebehind.FS
 
 	commitQueue   queue[*shard]        // shards with a write set
@@ -161,8 +162,8 @@ func (b *Backend) shard(id storage.ShardID) *shard {
 	return s
 }
 
-// Open implements storage.Backend. It waits until the records of the shard's earlier Log are durable and reported, and
-// folds the tail that a crash has left.
+// Open implements storage.Backend. It waits until the records of the shard's earlier Log are durable and reported. After a crash,
+// it also copies the newest records of the log to the key table.
 func (b *Backend) Open(id storage.ShardID, durable func(storage.Offset, error)) (storage.Log, error) {
 	if b.opts.Replicated {
 		return nil, fmt.Errorf("open shard %d: in a quorum, only a Leader opens shards", id)
@@ -201,7 +202,7 @@ func (b *Backend) open(id storage.ShardID, durable func(storage.Offset, error), 
 	return log, nil
 }
 
-// Close implements storage.Backend. It also folds all tails, so that the next Open has less to do.
+// Close implements storage.Backend. It also brings the key tables of all shards up to date, so that the next Open has less to do.
 func (b *Backend) Close() error { return b.close(b.lock.Close) }
 
 // close closes the database and then calls unlock.
@@ -247,7 +248,7 @@ func (b *Backend) close(unlock func() error) error {
 	return nil
 }
 
-// foldAll folds all tails and empties pebble's WAL.
+// foldAll brings the key tables of the shards up to date with their logs, and empties pebble's WAL.
 func (b *Backend) foldAll(shards []*shard) error {
 	for _, s := range shards {
 		if err := b.err(); err != nil {

@@ -21,7 +21,8 @@ const maxCleanChunk = 2 << 20
 const (
 	restPerCleaning = 9 // as a multiple of the previous cleaning's duration
 	maxCleaningRest = 2 * time.Second
-	// maxCleaningBacklog ends the rests. It is a multiple of the growth at which a cleaning is due.
+	// maxCleaningBacklog is a multiple of the growth at which a cleaning is due. Once a shard's log has grown that much, the
+	// cleaner no longer rests between shards.
 	maxCleaningBacklog = 3
 )
 
@@ -32,7 +33,7 @@ func (s *shard) needsCleaning() bool {
 	return s.meta.written > max(s.b.opts.CleanBytes, s.meta.live) || s.hasShrunk()
 }
 
-// hasShrunk reports whether much of the shard's data was disposed of since the last cleaning.
+// hasShrunk reports whether much of the shard's data was deleted since the last cleaning (see Options.IsDisposable).
 //
 // REQUIRES: shard.folding held.
 func (s *shard) hasShrunk() bool {
@@ -104,8 +105,9 @@ func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) 
 	return s.cleanUntil(now, forget, func() bool { return false })
 }
 
-// cleanIfRoom is like clean. But while compactions do not fit, it ends with spacefs.ErrPostponed at the first batch that it would
-// have to rewrite. Only a compaction removes the old copy, so the new ones would use up the reserve.
+// cleanIfRoom is like clean, but stops early while the disk has no room for compactions. It then returns spacefs.ErrPostponed at
+// the first batch that it would have to rewrite. Only a compaction removes the old copy of a batch, so the new copies would use
+// up the disk's reserve.
 func (s *shard) cleanIfRoom(forget func(at storage.Offset, key []byte) bool) error {
 	return s.cleanUntil(s.b.opts.Now(), forget, s.b.lacksRoom.Load)
 }
@@ -165,8 +167,8 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(sto
 		if err != nil {
 			return nil, nil, err
 		}
-		// A fold may have added rows during the scan. This cleaning does not touch the part of the log that they come
-		// from.
+		// Rows may have been added to the key table during the scan. This cleaning does not touch the part of the log that they
+		// come from.
 		if r.kind == rowCommitted && r.control < int64(folded) {
 			live = append(live, r.control)
 		}
@@ -186,13 +188,13 @@ func (s *shard) isDisposable(row []byte) bool {
 	return row[regionKeySize-1] == regionOrphans && forgetsRow(row, 0, func(_ storage.Offset, key []byte) bool { return s.b.opts.IsDisposable(key) })
 }
 
-// forgetsRow returns what the function forget returns for the record key of a row. The row must not be a pending one.
+// forgetsRow calls forget with the record key of a row, and returns its result. The row must not be a pending one.
 func forgetsRow(row []byte, offset int64, forget func(storage.Offset, []byte) bool) bool {
 	_, key, _, err := splitRow(row, nil)
 	return err == nil && forget(storage.Offset(offset), key)
 }
 
-// dropRows deletes the rows of expired tombstones, except those that a fold has replaced meanwhile.
+// dropRows deletes the rows of expired tombstones, except those that a newer record has replaced meanwhile.
 func (s *shard) dropRows(expired []expiredRow) error {
 	if len(expired) == 0 {
 		return nil
@@ -268,8 +270,8 @@ func (c *cleaning) run() error {
 	return c.apply()
 }
 
-// nextLive moves the iterator to the batch with the next live record, and deletes the batches before it. It reads them,
-// because most gaps are short, and each change of the iterator's direction is slow.
+// nextLive moves the iterator to the batch with the next live record, and deletes the batches before it. It steps through those
+// batches instead of seeking, because most gaps are short, and each change of the iterator's direction is slow.
 func (c *cleaning) nextLive(iter *pebble.Iterator) (recordbatch.Batch, error) {
 	from := baseOffset(iter.Key())
 	for ok := true; ok; ok = iter.Next() {

@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// maxExcess is how far the tails may exceed their limits, as a multiple of Options.FoldTotalBytes. Above that, commits wait
-// for folds.
+// maxExcess is how far the records that are not in the key table yet may exceed their limits, as a multiple of
+// Options.FoldTotalBytes. Above that, commits wait until records have been copied to the key table.
 const maxExcess = 3
 
 // writeSet contains the records of one shard in a commit.

@@ -31,7 +31,8 @@ func (b *Backend) compactionDelay() time.Duration {
 	return maxCompactionDelay
 }
 
-// compact returns the disk space of a shard's deleted orphans. Pebble itself compacts only after many writes.
+// compact frees the disk space of a shard's deleted orphans (records that belong to no entity). Pebble itself compacts only after
+// many writes.
 func (s *shard) compact() error {
 	b := s.b
 	for _, prefix := range [][]byte{regionKey(nil, s.id, regionOrphans), shardKey(nil, spaceLog, s.id)} {
@@ -79,8 +80,8 @@ const (
 	maxFutile   = 3
 )
 
-// reclaimer returns the space of deleted and superseded records while the disk is short of it. Folds, cleanings and
-// compactions otherwise wait for further writes, and tombstones stay for a day.
+// reclaimer frees the space of deleted and superseded records while the disk is short of space. Without it, that work would wait
+// for further writes, and tombstones would stay for a day.
 type reclaimer struct {
 	*Backend
 	disk         *diskspace.Disk
@@ -127,8 +128,8 @@ func (b *Backend) reclaimLoop() {
 	}
 }
 
-// hasRested reports whether the next pass may begin. A pass can rewrite all data, and a shared disk may stay short of
-// space for weeks. So each futile pass makes the rest four times as long, unless the disk is full.
+// hasRested reports whether the next pass may begin. A pass can rewrite all data, and a shared disk may stay short of space for
+// weeks. So each futile pass makes the pause before the next one four times as long, unless the disk is full.
 func (r *reclaimer) hasRested(level diskspace.Level) bool {
 	if level >= diskspace.Full {
 		r.futile = 0
@@ -185,8 +186,8 @@ func (r *reclaimer) forgetTombstone(storage.Offset, []byte) bool {
 	return true
 }
 
-// mayFlush reports whether L0 has room for another sublevel. Pebble stops all writes if there are too many. A quarter is
-// reserved for deleted groups, because their tombstones can shrink a compaction until it fits.
+// mayFlush reports whether L0 has room for another sublevel. Pebble stops all writes if there are too many. A quarter of that
+// limit is reserved for flushes with deleted groups, because their tombstones can shrink a compaction until it fits on the disk.
 func (r *reclaimer) mayFlush() bool {
 	sublevels := r.db.Metrics().Levels[0].Sublevels
 	if r.hasDeletions {

@@ -11,8 +11,8 @@ import (
 
 var _ storage.Compactor = (*Backend)(nil)
 
-// useShard registers a use of a shard and folds its tail. The shard need not be open. The returned function ends the
-// use, and Close waits for that.
+// useShard registers a use of a shard, and brings its key table up to date. The shard need not be open. The returned function
+// ends the use, and Close waits for that.
 func (b *Backend) useShard(id storage.ShardID, operation string) (s *shard, done func(), err error) {
 	if id < 0 || id > maxShard {
 		return nil, nil, fmt.Errorf("%s shard %d: ids are 0 to %d", operation, id, maxShard)
@@ -51,7 +51,7 @@ func (b *Backend) LatestExcept(id storage.ShardID, prefix []byte, visit func(sto
 	return b.latest(id, rowKey(nil, id, nil, storage.Orphan, prefix), visit)
 }
 
-// latest leaves out the rows with the prefix skipped, unless that is nil.
+// latest implements Latest and LatestExcept. Unless skipped is nil, it leaves out the rows whose keys begin with those bytes.
 func (b *Backend) latest(id storage.ShardID, skipped []byte, visit func(storage.Offset, storage.Record) error) error {
 	s, done, err := b.useShard(id, "read")
 	if err != nil {
@@ -82,7 +82,7 @@ func (b *Backend) latest(id storage.ShardID, skipped []byte, visit func(storage.
 	return nil
 }
 
-// latestAt visits the record of the iterator's current row. It skips presence rows.
+// latestAt visits the record of the iterator's current row. It skips presence rows, which only say that an entity exists.
 func (s *shard) latestAt(iter *pebble.Iterator, scratch *[]byte, visit func(storage.Offset, storage.Record) error) error {
 	if iter.Key()[regionKeySize-1] == regionPending {
 		at, err := splitPending(iter.Key(), (*scratch)[:0])

@@ -9,21 +9,24 @@ import (
 )
 
 const (
-	// maxFollowerDeferred is the most that a follower defers of one batch, in bytes. It must fold its tail before it can lead.
+	// maxFollowerDeferred is the most bytes of one batch that a follower may put off copying to the key table. It is small,
+	// because a follower must copy all remaining records before it can lead.
 	maxFollowerDeferred = 2 << 10
-	// maxDeferredOrphans limits the size of one fold. Few orphans are ever superseded, so they gain little from waiting.
+	// maxDeferredOrphans limits the orphans (records without an entity) that wait to be copied to the key table, and so the size
+	// of one fold. Few orphans are ever superseded, so waiting gains little.
 	maxDeferredOrphans = 10_000
-	// minCharge is the least that a deferred step or orphan counts against Options.DeferredBytes. This limits the memory of
-	// the tail indexes: each takes about a quarter of minCharge there.
+	// minCharge is the least that a deferred step or orphan counts against Options.DeferredBytes. This limits the memory of the
+	// tail indexes, in which each step or orphan takes about a quarter of minCharge.
 	minCharge = 700
-	// A batch is deferred for one to two times deferralTime. After that it is unlikely to be superseded.
+	// Copying a batch to the key table is deferred for one to two times deferralTime. After that, the batch is unlikely to be
+	// superseded.
 	deferralTime = 30 * time.Second
-	// The disk limits Options.DeferredBytes to this many of its units.
+	// maxDeferredUnits caps Options.DeferredBytes according to the size of the disk, as a multiple of diskspace.Disk.Unit.
 	maxDeferredUnits     = 12
 	lowDiskDeferredUnits = 8
 )
 
-// weight is the size of batches in a tail, in bytes.
+// weight is the size in bytes of batches that are not in the key table yet.
 type weight struct {
 	due      int64 // counts against Options.FoldBytes and Options.FoldTotalBytes
 	deferred int64 // does not count against them
@@ -33,7 +36,8 @@ type weight struct {
 // totalWeight is the weight of the tails of all shards.
 type totalWeight struct{ due, deferred, charged atomic.Int64 }
 
-// weight counts the uncompressed size if a fold has to read the batch, and the size in the log if a fold only deletes it.
+// weight returns how much the batch counts against the limits. That is its uncompressed size if a fold has to read it, and its
+// size in the log if a fold only deletes it.
 func (b *tailBatch) weight() weight {
 	switch {
 	case b.isSuperseded:
@@ -60,15 +64,17 @@ func (s *shard) tailWeight() weight {
 	return s.tail.weight
 }
 
-// excess returns by how many bytes all tails together exceed their limits. A result is negative if there is room.
+// excess returns by how many bytes the records of all shards that are not in the key table yet exceed their limits. A result is
+// negative if there is room.
 func (b *Backend) excess() (due, charged int64) {
-	// Superseded batches lie between the deferred ones. With a fixed limit, they would force the fold of their live neighbors.
+	// The limit grows with the deferred bytes, because superseded batches lie between the deferred ones. With a fixed limit, they
+	// would force their live neighbors to be copied to the key table early.
 	maxDue := max(b.opts.FoldTotalBytes, b.tails.deferred.Load()/3)
 	return b.tails.due.Load() - maxDue, b.tails.charged.Load() - b.maxCharged()
 }
 
-// maxCharged returns the limit of the charged bytes. It drops when the disk gets low, so that the rows of all tails fit into
-// the reserve. Commits may then wait for the folds.
+// maxCharged returns the limit for weight.charged. The limit drops when disk space gets low, so that the rows for all records
+// that are not in the key table yet fit into the disk's reserve. Commits may then have to wait until records are copied there.
 func (b *Backend) maxCharged() int64 {
 	if disk := b.opts.Space; disk.Usage().Level > diskspace.Ample {
 		return min(b.opts.DeferredBytes, lowDiskDeferredUnits*disk.Unit())
@@ -82,8 +88,8 @@ func (b *Backend) tailsExceed(by int64) bool {
 	return max(due, charged) > by
 }
 
-// endOfNextFold returns how far to fold a tail that is too long. If deferred batches make up much of the tail, only its
-// oldest eighth is folded, where most records are superseded.
+// endOfNextFold returns up to which offset to copy records to the key table, when too many are waiting. If many of them are
+// deferred, it selects only the oldest eighth, where most records are superseded.
 func (s *shard) endOfNextFold() storage.Offset {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,8 +99,8 @@ func (s *shard) endOfNextFold() storage.Offset {
 	return s.end
 }
 
-// foldOld folds the steps that were already durable at its previous call, in the shards with deferred batches or
-// orphans. Orphans may be tombstones that free much disk space.
+// foldOld copies to the key table the steps that were already durable at its previous call. It does so in the shards that have
+// deferred batches or orphans. Orphans count because they may be tombstones that free much disk space.
 func (b *Backend) foldOld() {
 	if b.opts.DeferredBytes == 0 || !b.beginUse() {
 		return

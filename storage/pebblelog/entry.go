@@ -46,7 +46,7 @@ func (e *entryEncoder) put(numbers ...int64) {
 // decodedEntry contains the write sets of an entry. They share the memory of the encoded entry.
 type decodedEntry struct {
 	sets []decodedSet
-	// The slices of the sets are parts of these two.
+	// The slices in each write set are subslices of these two.
 	batches    []decodedBatch
 	superseded []storage.Offset
 

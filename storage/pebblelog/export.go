@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Export visits the keys and values of all shards in key order, as of one moment during the call. They include all
-// records that were durable before the call, and nothing of a quorum. Restoration.Import makes a data folder of them.
+// Export visits the keys and values of all shards in key order, as of one moment during the call. They include all records that
+// were durable before the call, but no state of a quorum. Restoration.Import makes a data folder of them.
 //
 // Writes continue meanwhile, and Export creates no files. Close waits for it. The bytes are valid only during visit.
 func (b *Backend) Export(visit func(key, value []byte) error, progress func(percent int)) error {
@@ -54,7 +54,7 @@ func percentAt(key []byte, ids []storage.ShardID) int {
 	return min(50*int(key[0]-spaceKeys)+50*before/max(len(ids), 1), 100)
 }
 
-// foldStored folds all shards that have a log, so that the key table describes them. It returns their sorted ids.
+// foldStored brings the key table up to date for all shards that have a log. It returns their sorted ids.
 func (b *Backend) foldStored() (ids []storage.ShardID, err error) {
 	iter, err := b.db.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceLog}, UpperBound: []byte{spaceLog + 1}})
 	if err != nil {
@@ -76,7 +76,8 @@ type Exported struct {
 	IsEntity bool
 	// Latest is set once for each key in the key table. It is never a pending record.
 	Latest storage.Record
-	// Folded is set once for each shard. It is the end of the records in the key table, so it is not lower in a later export.
+	// Folded is set once for each shard. It is the log offset up to which the key table is complete, so it never decreases from
+	// one export to the next.
 	Folded storage.Offset
 }
 

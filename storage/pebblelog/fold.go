@@ -14,10 +14,12 @@ import (
 // After a crash, each chunk rewrites the rows of all busy keys. So a typical tail should fit into one chunk.
 const maxFoldChunk = 4 << 20
 
-// maxFolds limits the chunks in memory. After a crash, clients make all shards fold at the same time.
+// maxFolds limits the concurrent folds, and so their chunks in memory. After a crash, clients make all shards fold at the same
+// time.
 const maxFolds = 4
 
-// queueFold queues a shard if its tail, or all tails together, are too long.
+// queueFold queues a shard for copying its log to the key table if too many records wait for that, in this shard or in all shards
+// together.
 func (b *Backend) queueFold(s *shard) {
 	long := b.tailsExceed(0) || s.tailWeight().due >= b.opts.FoldBytes
 	if long && s.foldQueued.CompareAndSwap(false, true) {
@@ -43,8 +45,8 @@ func (b *Backend) foldLoop() {
 	}
 }
 
-// shortenTails folds until the tails exceed their limits by at most a number of bytes. It also stops if the backend fails,
-// or if a fold has found nothing that is durable yet.
+// shortenTails copies records to the key table until the remaining ones exceed their limits by at most excess bytes. It also
+// stops if the backend fails, or if none of the records that it tries to copy is durable yet.
 func (b *Backend) shortenTails(excess int64) {
 	for b.tailsExceed(excess) {
 		s, folds := b.longestTail(), b.counts.folds.count.Load()
@@ -54,7 +56,8 @@ func (b *Backend) shortenTails(excess int64) {
 	}
 }
 
-// longestTail returns the shard that contributes most to the larger excess.
+// longestTail returns the shard to fold next. It picks the limit that is exceeded by more (see Backend.excess), and returns the
+// shard that counts most against it.
 func (b *Backend) longestTail() *shard {
 	var longest *shard
 	var most int64
@@ -96,10 +99,10 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 	return s.foldTail(to, storage.Offset(s.durable.Load()), size)
 }
 
-// foldForRead folds the records that a read needs, even while later steps supersede them. The function end returns how far
-// to fold for them, or 0 if the tail has none. It runs with shard.mu held.
+// foldForRead copies the records that a read needs to the key table, even if later steps are superseding them. The function end
+// returns the offset up to which to copy, or 0 if the key table already has those records. It runs with shard.mu held.
 //
-// The result is a snapshot of the database from before the next fold, which may store only a part of a step.
+// The result is a snapshot of the database from before the next fold, because that fold may store only a part of a step.
 func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {
 	s.mu.Lock()
 	folded := s.tail.folded
@@ -128,8 +131,9 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 // wholeTail makes foldForRead fold all durable records.
 func wholeTail() storage.Offset { return math.MaxInt64 }
 
-// foldTail is foldUpTo for batches that have about tailBytes bytes. Only steps below the offset durable count as
-// superseding. Otherwise a fold of the whole tail could skip a step, and end before the step that replaces it.
+// foldTail implements foldUpTo. The argument tailBytes estimates the size of the batches. A record counts as superseded only if
+// the step that replaces it is below the offset durable. Otherwise a fold of the whole tail could skip a step, and end before the
+// step that replaces it.
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {

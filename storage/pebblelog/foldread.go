@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// fold is the work on one chunk of a shard's tail. Its keys and rows point into arena and rowKeys, which must not move
-// or change until the method reset is called.
+// fold holds the state for copying one chunk of a shard's log to the key table. Its keys and rows point into arena and rowKeys,
+// which must not move or change until the method reset is called.
 type fold struct {
 	shard *shard
 
@@ -66,8 +66,8 @@ func (f *fold) reset() {
 	}
 }
 
-// read reads the chunk and collects the latest record of each key. It skips the records that steps below the
-// offset durable have replaced. It returns the end of the chunk.
+// read reads the chunk and collects the latest record of each key. It skips a record if its replacement lies below the offset
+// durable. It returns the end of the chunk.
 func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.Offset, error) {
 	s := f.shard
 	s.mu.Lock()

@@ -64,7 +64,8 @@ func (f *fold) sortRows() {
 	}
 }
 
-// disposedBytes returns the size of the rows that the chunk's disposable tombstones replace.
+// disposedBytes returns the size of the rows that the chunk's tombstones delete. It counts only the keys that
+// Options.IsDisposable accepts.
 func (f *fold) disposedBytes() (size int64, err error) {
 	b := f.shard.b
 	for i := range f.rows {

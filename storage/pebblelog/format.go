@@ -142,7 +142,7 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 			return
 		}
 		defer b.opts.Writes.end(b.opts.Writes.begin())
-		// The note is optional, so it bypasses o.FS: it must neither wait for space nor end the backend.
+		// This file is only optional evidence, so it bypasses o.FS: writing it must neither wait for space nor end the backend.
 		if err := pebblecheck.NoteWAL(b.opts.FS, path, uint64(wal.FileNum)); err != nil {
 			b.opts.Logf("note the newest WAL: %v", err)
 		}
@@ -150,8 +150,8 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	if b.db, err = pebble.Open(path, o); err != nil || !isNew {
 		return err
 	}
-	// The first WAL has no sync offsets, because pebble creates it before it raises the format. A flush ends it. Pebble
-	// panics if that fails, so watchFS must report the failure first.
+	// The first WAL has no sync offsets, because pebble creates it before it raises the format. So flush, which ends that WAL.
+	// Pebble panics if the flush fails, so watchFS must report the failure first.
 	b.opening.Store(false)
 	if err := b.db.Flush(); err != nil {
 		return errors.Join(err, b.db.Close())

@@ -26,8 +26,8 @@ func (l *Log) beginUse(operation string) (done func(), err error) {
 	return s.b.uses.Done, nil
 }
 
-// Load implements storage.Log. It first folds the tail up to the entity's last record. This is rare, because
-// shards load only entities that were not used for a while.
+// Load implements storage.Log. It first copies the log to the key table, up to the entity's last record. That is rarely needed,
+// because shards load only entities that were not used for a while.
 func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) error) error {
 	done, err := l.beginUse("load from")
 	if err != nil {

@@ -18,28 +18,28 @@ type Options struct {
 	// the folder cannot be opened without this option. Only package raftlog sets it.
 	Replicated bool
 
-	// FoldBytes is how much of a shard's log may be missing in the key table before it is folded. The default is 1 MiB.
-	// FoldTotalBytes is the same limit for all shards together. The default is 8 MiB. Batches count with their
-	// uncompressed size. Superseded batches count with their size in the log, because a fold deletes them without
-	// reading them.
+	// FoldBytes is how much of a shard's log may be missing from the key table before the backend folds it, which means copying
+	// it there. The default is 1 MiB. FoldTotalBytes is the same limit for all shards together. The default is 8 MiB. Batches
+	// count with their uncompressed size. Superseded batches count with their size in the log, because a fold deletes them
+	// without reading them.
 	//
-	// The limits keep a start after a crash short. FoldTotalBytes should be well below MemTableBytes, because folds
-	// then delete most superseded records before pebble writes them to a table. Many deferred batches outlast a memtable
-	// anyway, so a third of their size replaces FoldTotalBytes if that is more.
+	// The limits keep a start after a crash short. FoldTotalBytes should be well below MemTableBytes, because folds then delete
+	// most superseded records before pebble writes them to a table. If many batches are deferred (see DeferredBytes), they
+	// outlast a memtable anyway. So the limit for all shards is a third of their size, if that exceeds FoldTotalBytes.
 	FoldBytes, FoldTotalBytes int64
 
-	// DeferredBytes lets the tails exceed these limits by batches with live records, up to this size in total.
-	// Later records can then replace them, even if very many entities take turns. This saves most rows of the key
-	// table, but makes a start after a crash longer. The default is 0.
+	// DeferredBytes is the total size of batches with live records that may wait beyond FoldBytes and FoldTotalBytes before they
+	// are copied to the key table. Later records can then supersede them first, even if very many entities write in turn. This
+	// saves most writes to the key table, but makes a start after a crash longer. The default is 0.
 	DeferredBytes int64
 
 	// CleanBytes is how much a shard's log must grow before it is cleaned again. The default is 4 MiB.
 	CleanBytes int64
 	// TombstoneRetention is how long tombstones stay in the log. The default is 24 h.
 	TombstoneRetention time.Duration
-	// IsDisposable reports whether the key of an orphan belongs to bulky data that no reader of the log depends on. The
-	// next cleaning deletes its tombstone. After many such deletions, the shard returns their disk space without waiting
-	// for further writes. The default is false for all keys.
+	// IsDisposable reports whether a key belongs to bulky data that no reader of the log depends on. It applies to orphans, which
+	// are the records without an entity. The next cleaning deletes the tombstone of such a key. After many such deletions, the
+	// shard frees their disk space without waiting for further writes. The default is false for all keys.
 	IsDisposable func(key []byte) bool
 	// Now returns the time that is compared with the times of tombstones. The default is time.Now.
 	Now func() time.Time
@@ -63,7 +63,7 @@ type Options struct {
 	// Writes times the writes and syncs of the database. The default is a new timer.
 	Writes *WriteTimer
 
-	// Space lets the backend outlast a full disk, and lowers its sizes on a small one. Without it, a full disk is fatal.
+	// Space lets the backend survive a full disk, and lowers its size limits on a small disk. Without it, a full disk is fatal.
 	Space *diskspace.Disk
 
 	// FS is the file system. The default is that of the operating system.

@@ -26,7 +26,7 @@ func (k orphanKeys) first(prefix []byte) []byte {
 	return prefix
 }
 
-// LoadOrphans implements storage.Log. It rarely needs a fold.
+// LoadOrphans implements storage.Log. It rarely has to update the key table first.
 func (l *Log) LoadOrphans(prefixes [][]byte, visit func(storage.Offset, storage.Record) error) error {
 	return l.loadOrphans(orphanKeys{prefixes: prefixes}, visit)
 }
@@ -63,8 +63,8 @@ func (l *Log) loadOrphans(keys orphanKeys, visit func(storage.Offset, storage.Re
 	return nil
 }
 
-// snapshotWithTail returns a snapshot of the database, and the selected orphans that only its log has. The snapshot is nil if
-// the tail has none of the keys, or if it must be folded.
+// snapshotWithTail returns a snapshot of the database, and the selected orphans that are in the log but not yet in the key table.
+// The snapshot is nil if there are no such orphans, or if they must be copied to the key table first.
 func (s *shard) snapshotWithTail(keys orphanKeys) (*pebble.Iterator, []tailOrphan, error) {
 	s.mu.Lock()
 	isInTail := s.tail.endOfOrphans(keys) > 0

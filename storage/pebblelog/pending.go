@@ -122,8 +122,8 @@ func (f *fold) addPending(producer int64, key []byte, r row) {
 	f.addEntity(p)
 }
 
-// addEntity adds the record's entity to the chunk, because the entity may have got its first live record, or lost its
-// last one.
+// addEntity adds a pending record's entity to f.entities, because the entity may have got its first live record, or lost its last
+// one.
 func (f *fold) addEntity(p *pendingRow) {
 	if p.class == storage.Orphan {
 		return

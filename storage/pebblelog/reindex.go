@@ -39,8 +39,8 @@ func (s *shard) reindex() error {
 	return s.b.write(batch, false)
 }
 
-// hasMisplacedRow reports whether the Index gives a row another key. A damaged row counts too, so that the rebuild
-// reports it.
+// hasMisplacedRow reports whether the current Index would store some row under a different key. A damaged row counts too, so that
+// the rebuild reports it.
 func (s *shard) hasMisplacedRow(iter *pebble.Iterator) bool {
 	var scratch, place []byte
 	for ok := iter.First(); ok; ok = iter.Next() {

@@ -8,9 +8,10 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// keySum is a sum of the hashes of keys. It guards against a wrong Record.Replaces, which would lose a record. A record
-// with a value adds its key to the sum of its own batch. A record that replaces another subtracts its own key from the other's
-// batch. If the sum then differs from that of the remaining records, a fold skips nothing of that batch.
+// keySum is a sum of the hashes of keys. It guards against a wrong Record.Replaces, which would lose a record. A record with a
+// value adds its key to the sum of its own batch. A record that replaces an earlier one subtracts its own key from the sum of the
+// earlier record's batch. If a batch's sum then differs from the sum of its remaining records, a fold skips nothing of that
+// batch.
 type keySum uint64
 
 var keySeed = maphash.MakeSeed()
@@ -21,8 +22,8 @@ func sumOf(key []byte) keySum { return keySum(maphash.Bytes(keySeed, key)) }
 func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offset) {
 	key := sumOf(r.Key)
 	b.live++
-	// A fold must not skip a tombstone, which also deletes pending records. So the sum lacks its key, and is wrong
-	// if another record names it.
+	// A fold must never skip a tombstone, because it also deletes pending records. So its key is not added to the sum. If another
+	// record claims to replace the tombstone, the sum no longer matches, and nothing is skipped.
 	if r.Value != nil {
 		b.liveKeys += key
 	}
@@ -46,7 +47,7 @@ func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offs
 	}
 }
 
-// batchOf returns the batch of an earlier record, or nil if that is folded.
+// batchOf returns the batch of an earlier record, or nil if that batch has already been copied to the key table.
 func (x *tailIndex) batchOf(at storage.Offset) *tailBatch {
 	if i := x.lastFound; i+1 < len(x.batches) && x.batches[i].base <= at && at < x.batches[i+1].base {
 		return &x.batches[i]
@@ -65,13 +66,14 @@ func (x *tailIndex) setSuperseded(b *tailBatch, is bool) {
 	x.reweigh(before, b.weight())
 }
 
-// skips is a fold's copy of the records that it may leave out.
+// skips is a snapshot of the superseded records that a fold may skip.
 type skips struct {
 	batches []tailBatch // in log order; each has replaced records
 	records offsetSet
 }
 
-// copySkips finds the records below the offset to whose replacements are durable. It reuses the memory of into.
+// copySkips stores in into which records a fold may skip: those below the offset named to, if their replacements are durable. It
+// reuses the memory of into.
 func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.batches = into.batches[:0]
 	n, _ := x.search(to)
@@ -121,7 +123,7 @@ func (s *offsetSet) add(at storage.Offset) {
 	s.words[word-s.first] |= 1 << (at % wordBits)
 }
 
-// dropBelow frees the words that have only lower offsets.
+// dropBelow frees the words of the bitmap that cover only offsets below at.
 func (s *offsetSet) dropBelow(at storage.Offset) {
 	n := min(max(int64(at/wordBits)-s.first, 0), int64(len(s.words)))
 	s.words, s.first = s.words[n:], s.first+n

@@ -139,8 +139,8 @@ func (b *Backend) putSets(batch *pebble.Batch, sets []byte) error {
 	return nil
 }
 
-// applied adds a write set to the tail index, and makes it visible. The leader's index already has the batches, but not
-// their sizes.
+// applied adds a write set to the shard's tailIndex, and makes it visible. On the leader, the index already has the batches, but
+// not their sizes.
 func (s *shard) applied(w *decodedSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

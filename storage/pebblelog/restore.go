@@ -87,8 +87,8 @@ func (r *Restoration) Options() Options {
 
 // Copy stages a copy of a checkpoint or of a closed data folder. It reports whether that is the folder of a replica.
 //
-// The folder of a single node may have lost its last writes, like any backup. That of a replica may not, because another
-// replica can have them.
+// Copy accepts the folder of a single node even if it has lost its last writes, like any backup. It refuses such a folder of a
+// replica, because another replica can have those writes.
 func (r *Restoration) Copy(from string) (isReplica bool, err error) {
 	if err := checkCheckpoint(r.fs, from); err != nil {
 		return false, err
@@ -114,9 +114,9 @@ func (r *Restoration) MarkAlone() error {
 	return finishFormat(r.fs, r.Staged())
 }
 
-// Continue declares that the staged folder has all records of the data folder. It reports whether these include all
-// acknowledged ones, in which case Commit leaves no note. That is unknown for a replica, for a folder that has lost its
-// last writes, and for one that still has the note of another restore.
+// Continue declares that the staged folder has all records of the data folder. It reports whether these are known to include all
+// acknowledged records. If so, Commit does not mark the folder as restored. The result is false for a replica, for a folder that
+// has lost its last writes, and for one that is still marked from an earlier restore.
 func (r *Restoration) Continue() (isComplete bool) {
 	format, err := readFormat(r.fs, r.dir)
 	if err == nil {
@@ -129,7 +129,8 @@ func (r *Restoration) Continue() (isComplete bool) {
 // KeepReplaced makes Commit move the old folder to a path beside it, instead of deleting it.
 func (r *Restoration) KeepReplaced(as string) { r.keepAs = as }
 
-// Commit replaces the data folder with the staged one, which must be closed. It leaves the note for Backend.Restored.
+// Commit replaces the data folder with the staged one, which must be closed. It leaves a file from which Backend.Restored learns
+// of the restore.
 func (r *Restoration) Commit() error {
 	fs, dir, parent := r.fs, r.dir, r.fs.PathDir(r.dir)
 	err := fs.RemoveAll(dir + replacedSuffix)

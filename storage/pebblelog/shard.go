@@ -85,7 +85,7 @@ func (s *shard) ensureLoaded() error {
 	return s.load()
 }
 
-// load finds the end of the log and folds its tail. Only the first call does anything.
+// load finds the end of the log, and brings the key table up to date with it. Only the first call does anything.
 //
 // REQUIRES: shard.opening held.
 func (s *shard) load() error {
@@ -105,8 +105,8 @@ func (s *shard) load() error {
 	s.durable.Store(int64(end))
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	// This tail is not added to Backend.tails. Otherwise the fold loop would fold this shard too, and end the
-	// process if the shard is unreadable.
+	// These records are not counted in Backend.tails. Otherwise foldLoop would work on this shard too, and would end the process
+	// if the shard is unreadable.
 	if err := s.foldTail(end, end, tailBytes); err != nil {
 		return err
 	}

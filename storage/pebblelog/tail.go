@@ -17,7 +17,8 @@ type tailIndex struct {
 	folded   storage.Offset // the argument of the latest dropFolded
 	entities tailEntities
 	orphans  *orphanTree
-	// readBytes is the uncompressed size of the large batches from which reads have taken orphans. See needsFoldAfterReads.
+	// readBytes is the uncompressed size of the large batches that were decompressed to read orphans from them. See
+	// needsFoldAfterReads.
 	readBytes int64
 	// control is the offset of the last control record, or -1. A control record may concern any entity.
 	control  storage.Offset
@@ -39,7 +40,7 @@ type tailIndex struct {
 // tailBatch describes a batch in the tail. There can be one for each commit, so it is small and has no pointers.
 type tailBatch struct {
 	base storage.Offset
-	// replacedAt is the offset after the latest record that has replaced one of the batch, or 0.
+	// replacedAt is the offset after the latest record that has replaced a record of this batch, or 0.
 	replacedAt storage.Offset
 	// These two fields describe the records that are not in tailIndex.replaced. They are valid if countsLive is set.
 	liveKeys keySum
@@ -84,7 +85,7 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 	if beginsStep || isOrphan {
 		b.names++
 	}
-	// The fold of a tombstone may free disk space.
+	// Copying a tombstone to the key table may free disk space, so it is not deferred.
 	if r.Value == nil || isOrphan && x.orphans.Len() > maxDeferredOrphans {
 		b.isDeferrable = false
 	}
@@ -93,8 +94,8 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 	}
 }
 
-// committed sets the sizes of a batch. It defers at most the given number of bytes. Before this call the batch has no
-// weight, because no fold could remove it.
+// committed sets the sizes of a batch after its commit. At most mostDeferred of its bytes count as deferred. Before this call the
+// batch counts against no limit, because no fold could remove it.
 func (x *tailIndex) committed(base storage.Offset, records, size, stored int32, mostDeferred int64) {
 	b := &x.batches[len(x.batches)-1]
 	if b.base != base {

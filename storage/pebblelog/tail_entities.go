@@ -7,12 +7,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// tailEntities finds the last batch of each entity in a tail. It keeps only the hashes of names. If two collide, a load
-// folds more than it needs. The zero value is empty.
+// tailEntities finds each entity's last batch among those that are not in the key table yet. It keeps only the hashes of the
+// entities' ids. If two collide, a load copies more to the key table than it needs. The zero value is empty.
 type tailEntities struct {
 	latest map[uint64]storage.Offset
-	// added is in log order, and moves to latest with the next lookup. Lookups are rare, and a write to a large map would
-	// cost each commit several cache misses.
+	// added holds new entries in log order. The next lookup moves them to the map latest. Lookups are rare, and a write to a
+	// large map would cost each commit several cache misses.
 	added []entityBatch
 }
 
@@ -29,8 +29,8 @@ func (t *tailEntities) add(name []byte, base storage.Offset) {
 	}
 }
 
-// endOf returns how far to fold for all records of an entity, or 0 if the tail has none. A fold takes whole batches, so
-// the result only needs to lie above the base of the last one.
+// endOf returns the offset up to which a fold must run to copy all records of an entity to the key table, or 0 if none is missing
+// there. A fold takes whole batches, so the result only needs to lie above the base offset of the last batch.
 func (t *tailEntities) endOf(name string) storage.Offset {
 	if t.latest == nil {
 		t.latest = map[uint64]storage.Offset{}

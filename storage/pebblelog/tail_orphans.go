@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// tailOrphan is the key of an orphan with records in the tail.
+// tailOrphan is a key that belongs to no entity, and that has records which are not in the key table yet.
 type tailOrphan struct {
 	key []byte
 	// These fields describe the key's last record.
@@ -19,7 +19,7 @@ type tailOrphan struct {
 	hasEarlier        bool // the tail may have another record of the key
 }
 
-// orphanTree has the orphans of a tail by their keys.
+// orphanTree holds the orphans that are not in the key table yet, sorted by key.
 type orphanTree = btreemap.BTreeMap[[]byte, *tailOrphan]
 
 func newOrphanTree() *orphanTree {
@@ -72,11 +72,13 @@ func (x *tailIndex) endOfOrphans(keys orphanKeys) (end storage.Offset) {
 }
 
 const (
-	// maxTailRead limits the bytes that one read takes from the tail. Above it, a fold is cheaper.
+	// maxTailRead limits the bytes that one read takes directly from the log. Above it, it is cheaper to copy the records to the
+	// key table first.
 	maxTailRead = 4 << 20
-	// minTailRead is the least that one orphan counts, because each may need a seek.
+	// minTailRead is the least that one orphan counts against maxTailRead, because each may need a seek.
 	minTailRead = 1 << 10
-	// readsPerFold is about how often a tail can be decompressed for the cost of one fold.
+	// readsPerFold is about how many times the records that are not in the key table yet can be decompressed, for the cost of
+	// copying them there once.
 	readsPerFold = 16
 	// cheapBatch is the uncompressed size up to which a batch costs little more than the rest of a read.
 	cheapBatch = 16 << 10
@@ -89,7 +91,8 @@ func (x *tailIndex) noteRead(size int) {
 	}
 }
 
-// needsFoldAfterReads reports whether the reads of orphans have cost as much as a fold of the whole tail. If so, it starts a new count.
+// needsFoldAfterReads reports whether reading orphans directly from the log has cost as much as bringing the key table up to date
+// would. If so, it starts a new count.
 func (x *tailIndex) needsFoldAfterReads() bool {
 	if x.readBytes <= readsPerFold*(x.weight.due+x.weight.deferred) {
 		return false

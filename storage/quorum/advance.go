@@ -106,7 +106,7 @@ type following struct {
 	committed, cut uint64
 	// stamp is from the heartbeat that is being answered.
 	stamp uint64
-	// catchUpTo is the first commit index that this process has heard of.
+	// catchUpTo is the first commit index that this process has heard from a leader.
 	catchUpTo uint64
 }
 

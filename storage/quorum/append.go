@@ -14,7 +14,7 @@ import (
 type appendQueue struct {
 	writes []write
 	vote   raftlog.Vote // the latest one, which may not be durable
-	// busySince is when the current writes began, or 0.
+	// busySince is when the disk began the current writes, or 0.
 	busySince instant
 	syncs     syncTimes
 	wake      signal
@@ -139,7 +139,7 @@ func (r *Replica) completeWrites(writes []write) error {
 	return nil
 }
 
-// supersedesAck reports whether both lists begin with an acknowledgement, and the later one includes the earlier one.
+// supersedesAck reports whether both lists begin with an acknowledgement, and the one in later also covers the one in earlier.
 func supersedesAck(later, earlier []*pb.Message) bool {
 	return len(later) > 0 && len(earlier) > 0 && isAck(later[0]) && isAck(earlier[0]) && later[0].GetTo() == earlier[0].GetTo() &&
 		later[0].GetTerm() == earlier[0].GetTerm() && later[0].GetIndex() >= earlier[0].GetIndex()

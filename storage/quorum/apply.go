@@ -18,7 +18,7 @@ type applyQueue struct {
 	messages []*pb.Message
 	// backlog is the size of the queued entries, and of those that are being applied.
 	backlog int64
-	// busySince is when the current messages began, or 0.
+	// busySince is when the node began to apply the current messages, or 0.
 	busySince instant
 	wake      signal
 }

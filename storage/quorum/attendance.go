@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// The roster keeps a node that has gone, so that it is reported across elections and restarts. Only a removal, or a new disk of
-// the same node, lets the leader drop it.
+// The roster, which is the replicated list of members, keeps a node that has gone silent. So that node is still reported as
+// missing after elections and restarts. The leader drops it only after a removal, or when the same node returns with a new disk.
 
 const (
 	// GoneAfter is the silence after which a member counts as gone.
 	GoneAfter = 5 * time.Second
-	// removalGrace is the time in which a removed node may stop. If it stops later, it is reported like any observer.
+	// removalGrace is the time in which a removed node may stop without being reported as missing. If it stops later, it is
+	// reported like any observer.
 	removalGrace = time.Hour
 )
 
@@ -26,7 +27,7 @@ type Attendance struct {
 // HasLeft reports whether a member only waits to be dropped from the roster.
 func (a Attendance) HasLeft() bool { return a.IsGone && a.IsRemoved }
 
-// attendanceOf returns what the roster should say about a follower.
+// attendanceOf returns the Attendance that the leader should record for a follower.
 func (r *Replica) attendanceOf(id uint64, f *follower) Attendance {
 	m := r.members.Members[id]
 	a := m.Attendance

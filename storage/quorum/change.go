@@ -19,13 +19,13 @@ type change struct {
 	voters []uint64
 	// isRequested distinguishes requests from the leader's own changes, such as adding an observer.
 	isRequested bool
-	// barrier is the index of one more entry after the change. Once it is committed, a majority has stored a commit index
-	// that covers the change. Otherwise the others may be unable to elect a leader (etcd issue 12359).
+	// barrier is the index of one more entry after the change. Once that entry is committed, a majority has stored a commit index
+	// that covers the change. Without this, the remaining nodes may be unable to elect a leader (etcd issue 12359).
 	barrier     uint64
 	isCommitted bool
 }
 
-// isChanging also covers a change that an earlier leader has begun.
+// isChanging reports whether a change of the membership is in progress, including one that an earlier leader has begun.
 func (r *Replica) isChanging() bool { return r.log.lastChange > r.log.applied || r.members.isJoint() }
 
 // proposeChange appends a change of one member to the log.
@@ -65,7 +65,7 @@ func (r *Replica) proposeRoster(l *leadership, next roster, kind pb.ConfChangeTy
 	return c
 }
 
-// nextRoster returns a copy of the roster with current floors.
+// nextRoster returns a copy of the roster. It updates Floors, which records how much of the log each member has stored.
 func (r *Replica) nextRoster(l *leadership) roster {
 	next := r.members.roster
 	next.Origin, next.Barred = cmp.Or(next.Origin, newOrigin()), slices.Clone(next.Barred)
@@ -104,7 +104,8 @@ func (r *Replica) maintainMembers(l *leadership) {
 	}
 }
 
-// proposeOwnChange registers a member, records its attendance, drops it or raises the floors, if any of this is due.
+// proposeOwnChange proposes a change of the roster that the leader makes by itself, if one is due. It registers a member, records
+// that one has gone or returned, drops one, or updates how much of the log each member has stored.
 func (r *Replica) proposeOwnChange(l *leadership) {
 	if own := r.members.Members[r.id]; !own.equal(r.self) || own.IsGone || r.members.Origin == "" {
 		r.proposeChange(l, pb.ConfChangeUpdateNode, r.id, r.self)

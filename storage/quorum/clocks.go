@@ -60,7 +60,8 @@ func (r *Replica) isClockConfirmed(l *leadership) bool {
 	})
 }
 
-// judgeOwnClock keeps the previous leader's verdict while too few voters answer for a new one.
+// judgeOwnClock decides whether the leader's own clock is wrong. While too few voters have answered to decide that, it keeps the
+// previous leader's verdict.
 func (r *Replica) judgeOwnClock(l *leadership) {
 	if r.hasWrongClock(l, r.id) {
 		r.election.hasWrongClock = true
@@ -69,8 +70,8 @@ func (r *Replica) judgeOwnClock(l *leadership) {
 	}
 }
 
-// awaitClock gives a new leader time to hand over before it serves. With a clock that is ahead, it would abort all open
-// transactions. awaitClock unlocks r.mu meanwhile.
+// awaitClock delays a new leader before it serves, so that it can hand over if its clock is wrong. With a clock that is ahead, it
+// would abort all open transactions. awaitClock unlocks r.mu while it waits.
 func (r *Replica) awaitClock(l *leadership) {
 	ctx, cancel := context.WithTimeout(r.ctx, clockPatience)
 	defer cancel()

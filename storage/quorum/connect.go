@@ -46,7 +46,7 @@ type hello struct {
 	Leader string `json:"leader,omitempty"`
 	// Last is the index at which the sender's log ends.
 	Last uint64 `json:"last,omitempty"`
-	// The other fields are from the sender's roster.
+	// The other fields describe the membership, as the sender knows it.
 	Voters   int               `json:"voters,omitempty"`
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`

@@ -96,8 +96,8 @@ func (o *Options) probe(ctx context.Context, address string, own *hello) (*hello
 	return reply, nil
 }
 
-// firstVoters checks that each address has reached its own node. A name can still lead to the earlier address of a node,
-// which another one has taken over.
+// firstVoters returns the first voters of a new quorum. It checks that each address has reached the node that advertises it,
+// because a host name can still resolve to a node's earlier address, which another node has taken over.
 func (o *Options) firstVoters(addresses []string, replies []*hello, errs []error) ([]Member, error) {
 	voters := []Member{o.Self}
 	for i, h := range replies {

@@ -17,16 +17,17 @@ const transferVote = "CampaignTransfer"
 
 // election has the timeouts of elections. Raft's own timeouts count ticks, which can be late or come in bursts.
 type election struct {
-	// promisedUntil is when this node may vote again, even for itself. campaignAt is when it starts an election.
+	// promisedUntil is the time before which this node votes for no one, not even for itself. campaignAt is when it starts an
+	// election.
 	promisedUntil, campaignAt instant
 	// attempts counts this node's elections since it last knew a leader, and total since it started.
 	attempts, total uint64
 	// takeOver holds the leader's handover request until this node has applied all committed entries.
 	takeOver *pb.Message
-	// hasWrongClock is the latest leader's verdict on this node.
+	// hasWrongClock means that the latest leader has found this node's wall clock to be wrong.
 	hasWrongClock bool
 	streak        streak
-	// hasYielded means that one of the streak's handovers was this node's.
+	// hasYielded means that this node has given up the leadership in one of the recent handovers that streak counts.
 	hasYielded bool
 }
 
@@ -117,7 +118,8 @@ func (r *Replica) learnChange(n *note) {
 	isNews := r.log.committed < r.log.lastChange && r.log.lastChange <= n.applied
 	hasEntry := r.appends.isIdle() && n.appliedTerm != 0 && r.log.termOf(n.applied) == n.appliedTerm
 	if isNews && hasEntry && r.leading == nil && r.now() >= r.election.promisedUntil {
-		// The heartbeat has no sender. It carries the other node's term, because earlier leaders may lack the entry.
+		// This made-up heartbeat has no sender. It carries the other node's term, because the leaders of earlier terms may lack
+		// the entry.
 		r.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), Term: new(max(r.term, n.term)), Commit: new(n.applied)})
 		r.advance()
 	}
@@ -155,7 +157,8 @@ func (r *Replica) receiveVote(m *pb.Message, n *note) {
 // resign makes the leader a follower.
 func (r *Replica) resign(reason string) {
 	r.o.Logger.Info().Uint64("term", r.term).Str("reason", reason).Msg("this node gives up the leadership")
-	// Raft has no call for this. Its first check marks all followers as silent, so the second one fails.
+	// Raft has no call to step down, so make its quorum check fail. The first check marks all followers as silent, and the second
+	// one then fails.
 	for range 2 {
 		r.step(&pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(raft.LocalAppendThread)})
 	}

@@ -97,8 +97,8 @@ func (l *entryLog) observe(ready *raft.Ready) {
 	}
 }
 
-// truncate drops the applied entries that all members have, and those beyond Options.RetainBytes. It returns the last
-// dropped position, or zero. Entries that are dropped early never reach one of pebble's tables.
+// truncate drops the applied entries that all members have, and those beyond Options.RetainBytes. It returns the last dropped
+// position, or zero. Dropping entries early means that pebble never writes them to a table.
 func (r *Replica) truncate() (through raftlog.Position, err error) {
 	l := &r.log
 	first, _ := l.FirstIndex()

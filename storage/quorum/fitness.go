@@ -13,7 +13,8 @@ const (
 	slowFactor = 4
 	// maxPatience is longer than the time in which all nodes notice that a broker has stopped or is back.
 	maxPatience = 10 * time.Second
-	// outageGrace is how long the leader gets to reconnect after an outage that has also hit the other node.
+	// outageGrace is the time that the leader gets to reconnect to a broker after an outage that has also hit its possible
+	// successor.
 	outageGrace = 5 * time.Second
 )
 
@@ -25,8 +26,9 @@ type Reach struct {
 	IsStopping bool
 	// Missed lists the running brokers that the node cannot reach. It is nil if they are unknown.
 	Missed []int32
-	// IsFound means that the address which clients get for the node leads to it. IsLost means that it leads elsewhere, or no
-	// longer works. IsUnverified means that the node cannot connect to it. All are false until the node has tried.
+	// IsFound means that the address which clients get for the node leads to that node. IsLost means that the address leads
+	// elsewhere, or no longer works. IsUnverified means that the node cannot connect to the address. All are false until the node
+	// has tried.
 	IsFound, IsLost, IsUnverified bool
 }
 
@@ -49,7 +51,7 @@ type fitness struct {
 
 // defect is a reason to prefer another node.
 type defect struct {
-	// index is the defect's place in a streak. Messages carry streaks, so it never changes.
+	// index selects the defect's counter in a streak. Nodes send streaks to each other, so the index must never change.
 	index  int
 	reason string
 	// patience is how long the other node must be fitter before a leader hands over.
@@ -115,7 +117,8 @@ func (r *Replica) ownFitness(l *leadership) fitness {
 	}
 }
 
-// fitnessOf returns a follower's fitness. A stall counts until some writes have been faster.
+// fitnessOf returns how well a follower would lead. A follower whose disk has stalled counts as stalled until several later
+// writes have been faster.
 func (r *Replica) fitnessOf(l *leadership, id uint64) fitness {
 	f := l.followers[id]
 	offset, _ := r.clockOf(l, id)
@@ -141,7 +144,8 @@ func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
 		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
 }
 
-// isFittest reports whether no other follower is a better successor. Only a right clock is worth waiting for one that lags.
+// isFittest reports whether a follower is the best successor. A fitter rival counts only if it keeps up with the log, or if this
+// follower's clock is wrong and the rival's is right.
 func (r *Replica) isFittest(l *leadership, id uint64) bool {
 	own := r.fitnessOf(l, id)
 	return !slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
@@ -158,10 +162,10 @@ func (r *Replica) keepsUp(f *follower) bool { return r.isRecent(f.caughtUpAt, r.
 // advantage tracks for how long a follower has been fitter than the leader.
 type advantage struct {
 	defect *defect // of the leader, or nil
-	// since is when this defect began, and anySince when the leader last had none.
+	// since is when the leader's current defect began. anySince is when the leader last had no defect at all.
 	since, anySince instant
 	comparedAt      instant
-	// outageAt is when both nodes last lacked a broker.
+	// outageAt is the latest time at which neither the leader nor this follower could reach a broker.
 	outageAt instant
 }
 
@@ -191,8 +195,8 @@ func (r *Replica) hasLasted(a advantage) bool {
 	return r.now()-a.since >= a.defect.patience || r.now()-a.anySince >= maxPatience
 }
 
-// yieldIfFitter hands over to a follower that has been fitter for long enough. Call it when the follower has answered:
-// under load, it has the whole log only then.
+// yieldIfFitter hands the leadership to a follower that has been fitter for long enough. Call it right after the follower has
+// answered, because under load that is the only moment at which it has the whole log.
 func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
 	f := l.followers[id]
 	r.compareWith(l, id)
@@ -231,8 +235,8 @@ func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defec
 	l.yieldsFor, to.advantage.defect = nil, nil // the next attempt needs new patience
 }
 
-// remeasureDisks writes an empty entry while a handover depends on the times of earlier writes. An idle quorum would
-// never update them, and neither would one whose requests all wait for a stalled leader.
+// remeasureDisks writes an empty entry to measure the disks again, if a handover depends on the durations of earlier writes.
+// Otherwise those durations would never be updated in an idle quorum, or in one whose requests all wait for a stalled leader.
 func (r *Replica) remeasureDisks(l *leadership) {
 	isWriting := !r.appends.isIdle() && !r.isStalled()
 	if isWriting || l.isHandingOver || !r.members.isVoter(r.id) {

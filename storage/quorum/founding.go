@@ -14,7 +14,7 @@ const (
 	foundersTimeout = 8 * time.Second
 	// searchInterval is how often a leader looks for another quorum at the bootstrap addresses.
 	searchInterval = time.Second
-	// originTime is the format of the time at the start of an origin. It sorts as text.
+	// originTime is the format of the timestamp with which roster.Origin begins. It sorts as text.
 	originTime = "20060102T150405.000"
 )
 
@@ -29,7 +29,7 @@ func (e *SecondQuorumError) Error() string {
 	return fmt.Sprintf("node %d at %q belongs to another quorum with the same cluster id", e.Node, e.Address)
 }
 
-// founding keeps empty folders from replacing a quorum. See doc.go.
+// founding keeps nodes with empty folders from replacing an existing quorum. See doc.go.
 type founding struct {
 	// hasLog tells, by node id, whether a node's latest hello came from a quorum that has begun.
 	hasLog map[int32]bool
@@ -40,10 +40,11 @@ type founding struct {
 // newOrigin returns a name for a new log. The time is part of the name, because older leaders drop unknown fields.
 func newOrigin() string { return time.Now().UTC().Format(originTime) + "/" + rand.Text() }
 
-// foundedAt returns the time in an origin. It is "" for the quorums of older releases.
+// foundedAt returns the timestamp in a value of roster.Origin. It is "" for the quorums of older releases.
 func foundedAt(origin string) string { return origin[:strings.IndexByte(origin, '/')+1] }
 
-// extent returns the number of voters and the last index of the sender. Without Last, the floors give an estimate.
+// extent returns the number of voters in the sender's quorum, and the last index of the sender's log. If Last is not set, it
+// estimates both from Floors.
 func (h *hello) extent() (voters int, last uint64) {
 	if h.Last > 0 {
 		return h.Voters, h.Last
@@ -64,7 +65,8 @@ func (m *membership) countRegisteredVoters() (count int) {
 	return count
 }
 
-// meet learns about the log of another node. It returns an error if this node must yield to that node's quorum.
+// meet learns about another node's log from its hello. It returns an error if that node belongs to a second quorum to which this
+// node's quorum must give way.
 func (r *Replica) meet(h *hello) error {
 	if h.ClusterID != r.o.ClusterID {
 		return nil
@@ -76,7 +78,8 @@ func (r *Replica) meet(h *hello) error {
 	return nil
 }
 
-// yieldsTo decides between two quorums. One that has served yields only if the clocks and the sizes both speak against it.
+// yieldsTo reports whether this node's quorum must give way to the sender's. A quorum that has already served gives way only if
+// the other one is both older and larger.
 func (r *Replica) yieldsTo(h *hello) bool {
 	voters, last := h.extent()
 	if r.log.last <= bootstrapIndex {

@@ -66,7 +66,8 @@ func (r *Replica) clockOffset(n *note) time.Duration {
 	return max(lowest, min(0, lowest+roundTrip))
 }
 
-// differences leaves out the settings that one of the two does not report.
+// differences returns the settings in which a member differs from the leader. It leaves out those that only one of the two
+// reports.
 func (r *Replica) differences(m, leader Member) (all []Difference) {
 	values, leaderValues := r.o.SettingsOf(m), r.o.SettingsOf(leader)
 	for _, name := range slices.Sorted(maps.Keys(values)) {

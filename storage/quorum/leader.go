@@ -46,7 +46,8 @@ type follower struct {
 	trackedAt, heardAt, caughtUpAt, leaseUntil instant
 	removedAt                                  instant
 	match                                      uint64
-	// target was the commit index at the time targetAt. Under load, a follower never reaches the current one.
+	// target is the commit index from the time targetAt. A follower that reaches it counts as caught up as of that time. This is
+	// needed because under load a follower never reaches the current commit index.
 	target   uint64
 	targetAt instant
 	flags    uint64 // from its latest note

@@ -51,7 +51,8 @@ func (r *Replica) checkRemoval(ctx context.Context, l *leadership, id uint64) er
 		ErrNoMajority, r.members.Members[id].Node, strings.Join(names, ", "))
 }
 
-// checkAddition refuses to add a voter that does not work. A working one cannot end the majority.
+// checkAddition refuses to add a voter that does not store new entries. Adding a working voter cannot cost the quorum its
+// majority.
 func (r *Replica) checkAddition(ctx context.Context, l *leadership, id uint64) error {
 	missing, err := r.rollCall(ctx, l, []uint64{id})
 	if len(missing) == 0 {

@@ -29,7 +29,7 @@ type roster struct {
 	Members  map[uint64]Member `json:"members"`
 	// Floors maps each member to a committed index that it once had on disk.
 	Floors map[uint64]uint64 `json:"floors"`
-	// Barred has the disks that the operator has removed, also after they have left Members. Auto-join gives them no vote.
+	// Barred lists the disks that the operator has removed, even after they have left Members. Auto-join never makes them voters.
 	Barred []uint64 `json:"barred,omitempty"`
 }
 
@@ -61,7 +61,7 @@ func (m *membership) isJoint() bool { return len(m.Outgoing) > 0 }
 // isVoter reports whether a member is a voter and stays one.
 func (m *membership) isVoter(id uint64) bool { return slices.Contains(m.Voters, id) }
 
-// hasVote also includes a voter that is being removed.
+// hasVote is like isVoter, but is also true for a voter that is being removed.
 func (m *membership) hasVote(id uint64) bool { return m.isVoter(id) || slices.Contains(m.Outgoing, id) }
 
 // voterWithNode returns the raft id of the voter with a node id.

@@ -16,8 +16,8 @@ import (
 // fields: unknown ones are skipped, and missing ones are zero.
 type note struct {
 	flags uint64
-	// stamp is the leader's clock in a heartbeat. The response repeats it, and promises not to vote for some
-	// nanoseconds.
+	// stamp is the leader's clock in a heartbeat, and the response repeats it. promise is the number of nanoseconds for which the
+	// responding follower will not vote.
 	stamp, promise uint64
 	// These fields are only in heartbeats. match and matchTerm are the last entry that the follower has
 	// acknowledged. All members have the log up to cut.
@@ -39,7 +39,7 @@ const (
 	flagRecovering
 	flagLacksMatch
 	flagStalled
-	// flagWrongClock is in a heartbeat, and concerns its receiver.
+	// flagWrongClock is sent in a heartbeat, and says that the receiver's wall clock is wrong.
 	flagWrongClock
 	flagHasYielded
 

@@ -74,7 +74,8 @@ type Options struct {
 	// StallTimeout is how long a write may take before the node reports a stall, and hands over if it leads.
 	// The default is 10 × FetchTimeout.
 	StallTimeout time.Duration
-	// ObserverTimeout is how long the quorum keeps its log for a silent observer, and a removed one in its roster. The default is 5 min.
+	// ObserverTimeout is how long the quorum keeps log entries for a silent observer. It is also how long a removed observer
+	// stays in the list of members. The default is 5 min.
 	ObserverTimeout time.Duration
 	// RetainBytes is how much of the applied log is kept for nodes that lag. The default is 64 MiB, or less on a small disk.
 	RetainBytes int64

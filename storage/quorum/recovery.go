@@ -21,7 +21,8 @@ type recovery struct {
 	isActive bool
 	// until is the end of a leader's log after the loss, or 0 if no leader was heard yet.
 	until uint64
-	// lacksMatch means that the log lacks the acknowledged entry that the current heartbeat names.
+	// lacksMatch means that the current heartbeat names an entry that this node has acknowledged, but that is missing from its
+	// log.
 	lacksMatch bool
 	// hasLed means that this process has committed entries as a leader.
 	hasLed bool
@@ -34,7 +35,8 @@ type grantedVote struct {
 	isRecovering bool // the voter
 }
 
-// beginRecovery fails if the node has already built on its incomplete log.
+// beginRecovery marks the node as having lost log entries. It fails if the node has already committed entries as a leader with
+// its incomplete log.
 func (r *Replica) beginRecovery() error {
 	if r.recovery.hasLed {
 		return ErrLedOnOldCopy

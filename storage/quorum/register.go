@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// registerLoop tells the leader about this node in three cases: the node hears no leader, its roster entry is missing
-// or stale, or it wants to become a voter.
+// registerLoop tells the leader about this node in three cases: the node hears no leader, its entry in the list of members is
+// missing or stale, or it wants to become a voter.
 func (r *Replica) registerLoop() {
 	var calling sync.Map // addresses; one that hangs must not delay the others
 	ticks := time.Tick(4 * r.o.heartbeat())

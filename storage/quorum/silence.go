@@ -2,16 +2,16 @@ package quorum
 
 import "time"
 
-// Raft's messages wait for the CPU together with the clients' requests. If a busy leader lost its place, all clients would connect
-// again, and the next leader would be busier still. So a leader waits longer for a follower whose responses have been slow,
-// and a follower waits longer for a leader whose messages have been late. The lease does not depend on this.
+// Raft's messages compete for the CPU with the clients' requests. If a busy leader were deposed, all clients would connect again,
+// and the next leader would be busier still. So a leader waits longer for a follower whose responses have been slow, and a
+// follower waits longer for a leader whose messages have been late. The lease does not depend on this.
 
 const (
-	// delayFactor leaves room for a delay that grows quickly.
+	// delayFactor is the multiple of a recent delay for which a node waits. It leaves room for a delay that grows quickly.
 	delayFactor = 8
-	// delayMemory is how long a delay counts.
+	// delayMemory is how long a node remembers a delay.
 	delayMemory = 10 * time.Second
-	// maxSilence keeps a raised FetchTimeout from being multiplied.
+	// maxSilence caps the extended wait, so that an already high FetchTimeout is not multiplied.
 	maxSilence = 3 * time.Second
 )
 
@@ -24,8 +24,8 @@ type seenDelay struct {
 // longestDelay is the longest of some recent delays.
 type longestDelay struct {
 	seenDelay
-	// next takes its place after delayMemory, so that one timely message does not end the patience of a lasting overload.
-	// It is the longest delay in the second half of that time.
+	// next replaces the longest delay once that is older than delayMemory. It is the longest delay in the second half of that
+	// period. Without it, one timely message would shorten the timeouts during a lasting overload.
 	next seenDelay
 }
 
@@ -55,9 +55,9 @@ func (r *Replica) silentAt(f *follower) instant {
 	return max(f.trackedAt, f.heardAt) + max(r.o.FetchTimeout*3/2, r.patienceAfter(f.roundTrip.length))
 }
 
-// awaitsSlowLeader reports whether a follower postpones a campaign or a vote that has been due since some time. The pause of a
-// failover counts as a delay, because all clients reconnect after it. A leader whose process has ended has no connection, and gets
-// no extra time.
+// awaitsSlowLeader reports whether a follower postpones its campaign or vote, which became due at the given time, because the
+// leader has been slow lately. The pause of a failover counts as slowness, because all clients reconnect after it. A leader whose
+// process has ended has no connection, and gets no extra time.
 func (r *Replica) awaitsSlowLeader(due instant) bool {
 	f := &r.following
 	if p := r.peers[r.raft.BasicStatus().Lead]; p == nil || p.incoming == nil {

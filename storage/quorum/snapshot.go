@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// snapshotRetainFactor multiplies Options.RetainBytes for the entries that follow a snapshot in flight.
+	// snapshotRetainFactor multiplies Options.RetainBytes for the entries that a member will need after the snapshot that it is
+	// receiving.
 	snapshotRetainFactor = 8
 	// snapshotTimeout is how long a transfer may make no progress.
 	snapshotTimeout  = 30 * time.Second

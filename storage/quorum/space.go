@@ -2,8 +2,9 @@ package quorum
 
 import "github.com/kcoord/kcoord/internal/diskspace"
 
-// majoritySpace returns the level that the disks of a majority do not exceed. A silent voter counts as the fullest one. So
-// it makes no room, but silence alone never looks like a full disk.
+// majoritySpace returns the lowest level of disk usage that a majority of the voters does not exceed. A silent voter counts as
+// having the same level as the fullest known disk. So it never helps to form a majority with free space, but silence alone never
+// looks like a full disk.
 func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 	var fullest diskspace.Level
 	needed := -r.members.majority(func(id uint64) instant {
@@ -23,13 +24,15 @@ func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 	return min(diskspace.Level(needed), fullest)
 }
 
-// lacksSpace reports whether a disk is full although a majority has space. The quorum must not come to depend on it.
+// lacksSpace reports whether a node's disk is full although a majority has space. The quorum must not come to depend on such a
+// node.
 func (r *Replica) lacksSpace(l *leadership, space diskspace.Level) bool {
 	return space >= diskspace.Full && r.majoritySpace(l) < diskspace.Full
 }
 
-// hasRoomForEntries reports whether a follower stores entries. It keeps its reserve while the others can do without it.
-// Once the leader refuses commits, the entries are few, and include the deletions that make room.
+// hasRoomForEntries reports whether a follower has the disk space to store new entries. A follower does not use its reserved
+// space while the other nodes can commit without it. It does once the leader refuses offset commits for lack of space, because
+// the entries are then few, and include the deletions that make room.
 func (r *Replica) hasRoomForEntries() bool {
 	own := r.o.Space.Usage().Level
 	return own < diskspace.Scarce || own < diskspace.Exhausted && r.following.space >= diskspace.Full

@@ -149,8 +149,8 @@ func (r *Replica) Status() Status {
 	return s
 }
 
-// Describe returns the leader's view of the quorum, or ErrNotLeader. It omits observers that have not answered this
-// leader, unless they are gone.
+// Describe returns the leader's view of the quorum, or ErrNotLeader. It lists an observer only if it has answered this leader, or
+// is recorded as gone.
 func (r *Replica) Describe(context.Context) (Description, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

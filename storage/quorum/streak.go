@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// Some defects follow the leadership, because the clients cause them. Each handover then makes all clients reconnect, and
-// cures nothing. So the quorum counts its handovers for each defect. After as many as it has voters, a leader stays for a pause.
+// Some defects appear on whichever node leads, because the clients' load causes them. A handover then makes all clients
+// reconnect, and fixes nothing. So the quorum counts its handovers for each defect. When the count reaches the number of voters,
+// handovers for that defect pause.
 
 const (
-	// calmTime is how long a leader must be without a defect to reset its count.
+	// calmTime is how long a leader must be free of a defect before it resets the count of handovers for that defect.
 	calmTime = time.Minute
-	// firstPause doubles with each further handover, up to maxDoublings times.
+	// firstPause is the first pause between handovers for one defect. It doubles with each further handover, up to maxDoublings
+	// times.
 	firstPause   = 3 * time.Minute
 	maxDoublings = 5
 
@@ -20,7 +22,8 @@ const (
 	maxDefects = 64 / countBits
 )
 
-// streak counts the recent handovers, including the failed ones. Each defect has countBits of it. Heartbeats carry it to the next leader.
+// streak counts the recent handovers, including the failed ones. It packs one counter of countBits bits for each defect.
+// Heartbeats carry it to the next leader.
 type streak uint64
 
 func (s streak) count(d *defect) int { return int(s >> (countBits * d.index) & maxCount) }
@@ -38,7 +41,8 @@ func (r *Replica) setStreak(s streak) {
 	e.streak, e.hasYielded = s, e.hasYielded && s != 0
 }
 
-// forgetCalmDefects resets each count by itself. Otherwise a lasting defect would make the leader stay with a later, graver one.
+// forgetCalmDefects resets the count of handovers for each defect that has been absent for calmTime. It resets each count
+// separately. Otherwise one lasting defect would keep the leader from handing over for a later, graver one.
 func (r *Replica) forgetCalmDefects(l *leadership) {
 	for index, unfitAt := range l.unfitAt {
 		if r.now()-max(l.electedAt, unfitAt) > calmTime {
@@ -53,7 +57,8 @@ func (r *Replica) isPaused(l *leadership, d *defect) bool {
 	return further >= 0 && r.busyTime() <= calmTime && r.now()-l.electedAt < firstPause<<min(further, maxDoublings)
 }
 
-// hasUntriedRival reports whether a follower has had its turn in this streak, and another one that is as fit has not.
+// hasUntriedRival reports whether a follower has already led and handed over during the recent handovers, while another follower
+// that is as fit has not.
 func (r *Replica) hasUntriedRival(l *leadership, id uint64, d *defect) bool {
 	if r.election.streak.count(d) == 0 || l.followers[id].flags&flagHasYielded == 0 {
 		return false

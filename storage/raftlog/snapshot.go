@@ -54,14 +54,15 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	return snap, nil
 }
 
-// check looks for damage outside the tables. Those are checked one by one during the transfer, so that it never stalls.
+// check looks for damage in the files other than pebble's tables. The tables are checked one by one during the transfer, so that
+// the transfer never stalls.
 func (s *Snapshot) check() error {
 	_, err := pebblecheck.Check(s.fs, s.fs.PathJoin(s.dir, "db"))
 	return err
 }
 
-// failIfDamaged returns err, and ends the snapshot's source if err reports damage. Otherwise a leader would try to send
-// the same files forever.
+// failIfDamaged returns err. If err reports damage, it also stops the backend from which the snapshot was taken. Otherwise a
+// leader would try to send the same files forever.
 func (s *Snapshot) failIfDamaged(err error) error {
 	if s.source != nil && errors.Is(err, storage.ErrCorrupt) {
 		_ = s.source.Update(false, func(*pebble.Batch) error { return err })

@@ -108,8 +108,8 @@ func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
 			return err
 		}
 	}
-	// The library may report a block as damaged if it does not fit. With space for two more blocks, that happens only
-	// after the output has exceeded size.
+	// The library may report a block as damaged if the block does not fit into the buffer. With spare space for two more blocks,
+	// that happens only after the output has exceeded size.
 	const spare = 2 * 128 << 10
 	for size := max(cap(c.plain)-spare, 4*len(data), 256<<10); ; size *= 4 {
 		size = min(size, limit)

@@ -12,7 +12,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// This file reads and writes lz4 frames and leaves only the blocks to the library. The library's frames lack the header
+// This file reads and writes lz4 frames itself, and uses the library only for the blocks. The library does not support the header
 // checksum of magic 0, and its reader allocates any block size that a frame asks for.
 
 var lz4Magic = []byte{0x04, 0x22, 0x4d, 0x18}

@@ -128,7 +128,7 @@ func (s *Scanner) Scan(data []byte, maxPlain int, visit func(*Scanned) error) er
 	return in.err
 }
 
-// A streaming Scanner holds a batch within these limits in memory. It decodes a larger one twice.
+// A streaming Scanner holds a batch in memory if it is within these limits. It decodes a larger batch twice.
 const (
 	maxHeldBytes   = 2 << 20
 	maxHeldRecords = 1 << 14

@@ -156,7 +156,8 @@ func snappyBlocks(data []byte, visit func(block []byte, plain int) error) error 
 	return nil
 }
 
-// hasSnappyHeader ignores the two version numbers in the header, because clients disagree about their byte order.
+// hasSnappyHeader reports whether data begins with snappy-java's header. It ignores the two version numbers, because clients
+// disagree about their byte order.
 func hasSnappyHeader(data []byte) bool {
 	return len(data) >= len(snappyHeader) && bytes.HasPrefix(data, snappyHeader[:8])
 }

@@ -37,7 +37,7 @@ func (r *reader) streamBatch(yield func(Record) bool) error {
 	return errors.Join(err, it.err)
 }
 
-// hasRecord reports whether Iter.Next needs no more bytes to read or refuse the first record.
+// hasRecord reports whether plain has enough bytes for Iter.Next to read or refuse the first record.
 func hasRecord(plain []byte) bool {
 	size, n := binary.Varint(plain)
 	return n < 0 || n > 0 && size <= int64(len(plain)-n)
@@ -93,7 +93,7 @@ func (c *codecs) expand(data []byte, codec int16, magic int8, limit int, consume
 	return err
 }
 
-// endPiece follows each piece that a codec has appended to c.plain.
+// endPiece must be called after each piece that a codec has appended to c.plain.
 func (c *codecs) endPiece() error {
 	if c.onPiece == nil {
 		return nil
@@ -101,7 +101,8 @@ func (c *codecs) endPiece() error {
 	return c.onPiece()
 }
 
-// streamZstd needs the memory of the frame's window. Kafka's highest level has one of 128 MiB.
+// streamZstd decompresses data piece by piece. It needs as much memory as the frame's window, which is 128 MiB at Kafka's highest
+// compression level.
 func (c *codecs) streamZstd(data []byte, limit int) (err error) {
 	if c.zstdStream == nil {
 		c.zstdStream, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(256<<20))

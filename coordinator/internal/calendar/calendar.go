@@ -27,7 +27,8 @@ import (
 const (
 	// minJump is the smallest difference that counts as a jump.
 	minJump = time.Second
-	// maxStop is the longest time from the stored date to a start that counts as elapsed time.
+	// maxStop is the longest gap between the stored date and a start that counts as elapsed time. A longer one counts as a jump
+	// of the clock.
 	maxStop = 30 * time.Minute
 	// storeInterval is how old the stored date can be at a crash.
 	storeInterval = 10 * time.Minute
@@ -43,7 +44,7 @@ type jump struct {
 	stop   int64 // the part of by that may be a long stop
 }
 
-// clocks is the state between two jumps. It never changes.
+// clocks is the state of the calendar between two jumps of the wall clock. It is immutable.
 type clocks struct {
 	openedAt int64  // when the calendar was opened, on the current clock
 	jumps    []jump // newest first
@@ -161,7 +162,8 @@ func (c *Calendar) jumpAt(now time.Time, current *clocks) int64 {
 	return 0
 }
 
-// Range returns the earliest and the latest date that it may be now, for data with a retention time.
+// Range returns the earliest and the latest possible value of the current date. It considers each former clock that still counts
+// for data with the given retention time.
 func (c *Calendar) Range(retention time.Duration) (earliest, latest time.Time) {
 	now, current := c.read()
 	date := now.UnixMilli()
@@ -176,7 +178,8 @@ func (c *Calendar) Range(retention time.Duration) (earliest, latest time.Time) {
 	return time.UnixMilli(low), time.UnixMilli(high)
 }
 
-// Until returns the time until all clocks agree that a retention time has reached its end, or 0 if they do.
+// Until returns how long it takes until a retention time has reached its end, both on the current clock and on the clocks from
+// before its jumps. It returns 0 if that is already so.
 func (c *Calendar) Until(end time.Time, retention time.Duration) time.Duration {
 	now, current := c.read()
 	left := end.UnixMilli() - now.UnixMilli()

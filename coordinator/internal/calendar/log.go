@@ -13,8 +13,9 @@ import (
 // calendarShard holds one record.
 const calendarShard = upgrade.LedgerShard - 2
 
-// key does not begin with a type of Kafka's records, so indexes treat the record as an orphan. Its value consists of varints:
-// the date, the number of jumps, and the fields of each jump. A later release may append more.
+// key is the key of the calendar's record. It does not begin with one of Kafka's record types, so indexes assign the record to no
+// group or transactional id. The value consists of varints: the date, the number of jumps, and the fields of each jump. A later
+// release may append more.
 const key = "kcoord.calendar"
 
 // load returns the date 0 for an empty log.
@@ -83,7 +84,8 @@ func (c *Calendar) store() error {
 	return c.append(c.readLocked())
 }
 
-// append does not wait for a sync. It writes nothing to a blocked disk: see package room.
+// append writes the calendar's record without waiting for a sync. It writes nothing if the disk is so full that writes would
+// block: see package room.
 //
 // REQUIRES: mu held.
 func (c *Calendar) append(now time.Time, current *clocks) error {

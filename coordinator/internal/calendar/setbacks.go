@@ -7,7 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Setbacks returns the times whose dates may be too early, because the clock had gone back. The current clock counts as right.
+// Setbacks returns the periods in which timestamps may be too early, because the clock had jumped back. It assumes that the
+// current clock is right.
 func (c *Calendar) Setbacks() (found []history.Setback) {
 	now, current := c.read()
 	// These values describe the clock after each jump, in milliseconds.

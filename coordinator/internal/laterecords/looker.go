@@ -24,7 +24,7 @@ const (
 	lookTimeout = 10 * time.Second
 	// retryPause keeps a waiting request from asking the brokers in a tight loop.
 	retryPause = 50 * time.Millisecond
-	// askedAtOnce limits the questions of one batch to the broker's coordinators.
+	// askedAtOnce limits the concurrent requests that one batch of looks sends to the broker's coordinators.
 	askedAtOnce = 16
 )
 
@@ -47,7 +47,8 @@ type Looker struct {
 
 	mu      sync.Mutex
 	running map[string]int // by transactional id
-	// queue has the looks that no request waits for. They share their surveys, because each sweep repeats all of them.
+	// queue holds the looks that no client request waits for. They share their requests to the partitions, because each sweep
+	// repeats all of them.
 	queue      []txn.Look
 	isSweeping bool
 }
@@ -57,7 +58,7 @@ func New(ctx context.Context, o Options) *Looker {
 	return &Looker{o: o, ctx: ctx, running: map[string]int{}}
 }
 
-// Start begins a look. It does not block.
+// Start begins to look for the late records of a producer. It does not block.
 func (l *Looker) Start(look txn.Look) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,8 +106,8 @@ func (l *Looker) IsLooking(id string) bool {
 	return l.running[id] > 0
 }
 
-// run asks the broker's coordinators first, and then the partitions. No transaction can add these partitions in between, because they
-// are in doubt.
+// run asks the broker's coordinators first, and then the partitions. No transaction can add these partitions in between, because
+// they are marked as possibly holding late records.
 func (l *Looker) run(batch []txn.Look) {
 	results, asked := make([]txn.Looked, len(batch)), make([]txn.Topics, len(batch))
 	var asking errgroup.Group
@@ -127,8 +128,9 @@ func (l *Looker) run(batch []txn.Look) {
 	}
 }
 
-// outsideTransaction returns the broker's epoch, and the partitions in which an open record would be a late one. It returns none if
-// the coordinator does not answer.
+// outsideTransaction returns the producer's epoch at the broker, and the partitions of a look that are not in its current
+// transaction. An open record in such a partition must be a late one. It returns no partitions if the coordinator does not
+// answer.
 func (l *Looker) outsideTransaction(look txn.Look) (txn.Epoch, txn.Topics) {
 	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
 	defer cancel()
@@ -175,13 +177,14 @@ func (l *Looker) report(result txn.Looked) {
 	}
 }
 
-// judge sorts the asked partitions into the result. If the epoch is over, it aborts their open records.
+// judge adds each asked partition to the matching list of the result. If the producer's epoch has ended, judge aborts the
+// partition's open records.
 func (l *Looker) judge(result txn.Looked, asked txn.Topics, survey marker.Survey) txn.Looked {
 	look := result.Look
 	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
 	defer cancel()
-	// A marker's coordinator epoch must not be below that of the partition's latest marker. And the broker's own markers would
-	// be refused if it were above its coordinator's.
+	// The marker's coordinator epoch must be at least that of the partition's latest marker. It must also not exceed the epoch of
+	// the broker's coordinator, or the partition would refuse the broker's own markers.
 	coordinatorEpoch := int32(0)
 	if !look.IsOfBroker {
 		coordinatorEpoch = l.o.Epoch()
@@ -205,8 +208,9 @@ func (l *Looker) judge(result txn.Looked, asked txn.Topics, survey marker.Survey
 	return result
 }
 
-// abort writes an abort marker, and reports whether the partition has no open record of the producer afterwards. If the partition
-// may not be asked, the coordinator epoch of its latest marker is unknown. So abort tries each one, from the lowest.
+// abort writes an abort marker, and reports whether the partition is free of the producer's open records afterwards. If kcoord
+// lacks the right to ask the partition, the coordinator epoch of its latest marker is unknown. abort then tries each epoch,
+// starting from the lowest.
 func (l *Looker) abort(ctx context.Context, look txn.Look, topic string, partition, coordinatorEpoch int32) bool {
 	topic = txn.NameAtBroker(topic)
 	routes, err := l.o.Brokers.Route(ctx, []string{topic})

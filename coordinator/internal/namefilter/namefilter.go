@@ -1,4 +1,4 @@
-// Package namefilter lets most names skip the read of records that only few names have.
+// Package namefilter avoids disk reads for records that only a few groups or transactional ids have.
 package namefilter
 
 import (
@@ -7,14 +7,16 @@ import (
 )
 
 const (
-	// bits lets six of seven other names skip their read while a filter has 20,000 names.
+	// bits is the size of a filter. With 20,000 ids in it, the filter still rules out six of seven other ids.
 	bits = 1 << 17
-	// ScanAfter is the number of questions after which a filter lists the stored names. With fewer, that would not pay.
+	// ScanAfter is the number of lookups after which a filter scans the stored ids. For fewer lookups, the scan would cost more
+	// than it saves.
 	ScanAfter = 128
 )
 
-// Filter is a Bloom filter of the names that have records in a shard. It never lacks such a name: its owner adds each name before it
-// appends the record, a scan adds the earlier ones, and nothing is ever removed. It is safe for concurrent use. The zero value is empty.
+// Filter is a Bloom filter of the groups or transactional ids that have records in a shard. It has no false negatives: its owner
+// adds each id before it appends the record, a scan adds the earlier ids, and nothing is ever removed. It is safe for concurrent
+// use. The zero value is empty.
 type Filter struct {
 	words      [bits / 64]atomic.Uint64
 	questions  atomic.Int64
@@ -27,7 +29,7 @@ func (f *Filter) Add(id []byte) {
 	word.Or(bit)
 }
 
-// MayHave returns false only if a name has no record. At most one call runs scan, which must add the names of all stored records.
+// MayHave returns false only if an id has no record. At most one call runs scan, which must add the ids of all stored records.
 func (f *Filter) MayHave(id string, scan func() error) bool {
 	if f.questions.Add(1) == ScanAfter {
 		f.isComplete.Store(scan() == nil) // otherwise each name is read, and reports its own error

@@ -1,8 +1,8 @@
-// Package room decides which requests a full disk refuses. The other requests write little, end something that has begun,
-// or free space. They use the reserve.
+// Package room decides which requests kcoord refuses when the disk is full. The other requests write little, end something that
+// has begun, or free space. They use the disk's reserved space.
 //
-// On a blocked disk, one write would hold up all replies of its shard, including those about the broker's names. So every
-// request that writes is then refused, if its sender can repeat it.
+// If the disk is so full that writes block, one write would hold up all replies of its shard, including those about the broker's
+// groups and transactional ids. So kcoord then refuses every request that writes, if its sender can repeat it.
 package room
 
 import (
@@ -17,11 +17,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// refusedFrom returns the level from which a request is refused.
+// refusedFrom returns the level of disk shortage from which a request is refused.
 func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	switch r := req.(type) {
 	case group.Commit:
-		// Java commits before it gives up its partitions, so a give-back could not end.
+		// The Java consumer commits before it gives up its partitions. If that commit were refused, the group could not finish
+		// moving back to the broker.
 		if isOngoing(r.Group) {
 			return diskspace.Scarce
 		}
@@ -29,7 +30,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	case txn.Init:
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
-		// Java cannot even abort while it repeats one of these, so the transaction would time out and fence its producer.
+		// The Java producer cannot even abort while it retries one of these requests. So its transaction would time out, which
+		// fences the producer.
 		if id, _ := r.(txn.Request).Entity(); isOngoing(id) {
 			return diskspace.Scarce
 		}
@@ -124,8 +126,8 @@ func Prepare(disk *diskspace.Disk, req group.Request) {
 	}
 }
 
-// fullError becomes COORDINATOR_LOAD_IN_PROGRESS. After the other errors that clients retry, they leave their coordinator,
-// and so miss heartbeats.
+// fullError is sent to clients as COORDINATOR_LOAD_IN_PROGRESS. After any other retriable error, clients would leave their
+// coordinator, and so miss heartbeats.
 type fullError struct{ level diskspace.Level }
 
 func (e fullError) Error() string {

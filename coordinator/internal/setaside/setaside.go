@@ -21,7 +21,7 @@ import (
 	"time"
 )
 
-// Topic tells a topic from others of the same name.
+// Topic identifies a topic, and distinguishes it from other topics of the same name.
 type Topic struct {
 	Name string
 	ID   [16]byte
@@ -74,7 +74,7 @@ func Decode(value []byte) Record {
 	return r
 }
 
-// Remove deletes a group's offsets of deleted topics, and sets them aside. The response is a Result.
+// Remove deletes a group's offsets of deleted topics, and keeps a hidden copy in case a topic returns. The response is a Result.
 type Remove struct {
 	Group string
 	// Topics contains the deleted topics by name. If there is a new topic with the same name, the value is the id of

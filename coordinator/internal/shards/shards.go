@@ -89,8 +89,8 @@ func (s Set[Req, Rec, Resp, Eff]) AskAll(req Req) ([]Resp, error) {
 	return wait.Reply(context.Background(), func(reply func([]Resp, error)) { s.DoAll(req, reply) })
 }
 
-// AdjustAll calls Adjust of all shards at once. One after the other, each call would wait for the shard that is being opened,
-// and so for the whole start.
+// AdjustAll calls Adjust on all shards concurrently. If the calls ran one after the other, each would wait for the shard that is
+// being opened, and together they would wait for the whole start.
 func (s Set[Req, Rec, Resp, Eff]) AdjustAll(change func(partition int, m machine.Machine[Req, Rec, Resp, Eff])) {
 	var adjusting sync.WaitGroup
 	for i, one := range s {

@@ -7,8 +7,8 @@ import "time"
 type Sweep[T any] struct {
 	Heap[T]
 	Interval time.Duration // 0: no timer fires
-	// CatchUp fires timers at the start if they are a whole interval overdue. Otherwise they would never fire if each
-	// sweep is replaced within its first interval, for example because of frequent elections.
+	// CatchUp fires timers at the start if they are a whole interval overdue. Without it, they would never fire if the Sweep kept
+	// being replaced within its first interval, for example because of frequent elections.
 	CatchUp bool
 	start   time.Time // start of the first interval
 
@@ -17,9 +17,10 @@ type Sweep[T any] struct {
 }
 
 const (
-	// maxDelegated limits the work that waits elsewhere. Otherwise each interval would add all overdue timers again.
+	// maxDelegated limits the timers whose work was handed off with Delegate and is unfinished. Otherwise each interval would
+	// hand off all overdue timers again.
 	maxDelegated = 64
-	// maxPause ends the wait for work that has failed.
+	// maxPause limits how long the sweep waits for delegated work, because that work may have failed.
 	maxPause = time.Minute
 )
 

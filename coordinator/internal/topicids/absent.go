@@ -20,7 +20,7 @@ const maxAbsence = 30 * time.Second
 
 var errInDoubt = fmt.Errorf("%w: the brokers do not show which topic the offsets belong to", shard.ErrLoading)
 
-// isInDoubt reports whether the brokers lack a topic that may still exist.
+// isInDoubt reports whether the brokers do not list a topic, although it may still exist.
 func (c *Checker) isInDoubt(name string) bool {
 	c.expect(name)
 	if c.o.Topics.IsMissing(name) {
@@ -28,7 +28,7 @@ func (c *Checker) isInDoubt(name string) bool {
 	}
 	absent, isAbsent := c.stored.absence(name)
 	isRecent := isAbsent && time.Since(time.UnixMilli(absent.until)).Abs() < maxAbsence
-	// The response to a deletion can arrive after its proof.
+	// kcoord may have proven a deletion before it sees the response to the client's request to delete the topic.
 	return isRecent && c.o.Topics.ID(name) == [16]byte{} && !c.o.Topics.SawDeletion(absent.id)
 }
 
@@ -39,15 +39,17 @@ func (c *Checker) expect(name string) {
 	}
 }
 
-// SawDeletion reports whether a client has recently deleted the latest topic of a name through kcoord.
+// SawDeletion reports whether a client has recently deleted the topic through kcoord. Only the latest topic with this name
+// counts.
 func (c *Checker) SawDeletion(name string) bool {
 	return c.o.Topics != nil && c.o.Topics.SawDeletion(c.LastID(name))
 }
 
-// An absence is a record in topicShard. It has the id of the latest topic of a name, if that topic may exist although its offsets
-// are set aside. Its value is a storedTopic, whose field until is the start of the absence. It ends with the topic's mark.
+// An absence is a record in topicShard about a topic that seems deleted, but may still exist. It holds the id of the latest topic
+// with that name. Its value is a storedTopic, whose field until is the time at which the absence began. The record is deleted
+// together with the topic's mark (see marks.go).
 
-// absenceKeyPrefix is followed by the name.
+// absenceKeyPrefix is followed by the topic's name.
 const absenceKeyPrefix = "kcoord.absent."
 
 func (l *topicLog) absence(name string) (storedTopic, bool) {
@@ -60,7 +62,7 @@ func (l *topicLog) absence(name string) (storedTopic, bool) {
 	return t, isAbsent
 }
 
-// noteAbsences appends the records. They are durable after the next sync.
+// noteAbsences records that some topics are absent. The records are durable after the next sync.
 func (l *topicLog) noteAbsences(ids map[string][16]byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +79,8 @@ func (l *topicLog) noteAbsences(ids map[string][16]byte) error {
 	return nil
 }
 
-// endAbsence deletes the absence of a name, unless it has the id to keep. A failed write shows in the next sync.
+// endAbsence deletes the record that a topic is absent, unless the record has the topic id keep. If the write fails, the next
+// sync reports it.
 //
 // REQUIRES: mu held.
 func (l *topicLog) endAbsence(name string, keep [16]byte) {

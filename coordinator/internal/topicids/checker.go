@@ -34,8 +34,8 @@ type Topics interface {
 	ClusterID() string
 	// ID returns the id of a topic, or zero if it is not known.
 	ID(name string) [16]byte
-	// AskID is like ID, but asks the brokers unless they are down. It fails if the context ends while the offsets of a
-	// deleted topic of this name are being deleted.
+	// AskID is like ID, but asks the brokers unless they are down. It fails if the context ends while kcoord is still deleting
+	// the offsets of an earlier topic with this name.
 	AskID(ctx context.Context, name string) ([16]byte, error)
 	// IDs returns the ids of all topics by name. They may come from a broker that lags.
 	IDs(ctx context.Context) (map[string][16]byte, error)
@@ -43,7 +43,7 @@ type Topics interface {
 	Verify(ctx context.Context, names []string) error
 	// IsSilent reports whether the brokers do not answer. It does not wait.
 	IsSilent() bool
-	// Confirm returns those of the topics whose id the brokers agree on.
+	// Confirm returns the subset of the given topics whose ids the brokers agree on.
 	Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error)
 	// IsMissing reports whether a topic has vanished, and its deletion is not yet proven and reported.
 	IsMissing(name string) bool
@@ -83,8 +83,9 @@ type Checker struct {
 	stopped  chan struct{}      // closed when Run returns
 	rareLog  zerolog.Logger     // writes one line a minute
 
-	// changing is held from the decision to remove offsets or to put them back, until the ids and marks are stored. That
-	// includes questions to the brokers, and fake time would stand still while a goroutine waits for a mutex.
+	// changing is a lock. It is held from the decision to remove offsets or to put them back, until the ids and marks are stored.
+	// It is a channel because its holder waits for the brokers, and fake time in tests would stand still while a goroutine waits
+	// for a mutex.
 	changing chan struct{}
 }
 
@@ -114,7 +115,7 @@ func (c *Checker) Codec(inner *state.Codec) machine.Codec[state.Record] {
 	return topicCodec{inner, &c.stored}
 }
 
-// StoredID returns the stored id of a name, or zero.
+// StoredID returns the topic id that is stored for a topic name, or zero.
 func (c *Checker) StoredID(name string) [16]byte {
 	t, _ := c.stored.get(name)
 	return t.id
@@ -123,8 +124,8 @@ func (c *Checker) StoredID(name string) [16]byte {
 // LastID is like StoredID, but also knows the topics whose deletion this node has seen recently.
 func (c *Checker) LastID(name string) [16]byte { return c.stored.lastID(name) }
 
-// IDOfOffsets returns the id of the topic to which the stored offsets of a name belong, or zero if that is unknown. The result
-// isReplaced is true if that topic was deleted, so that its offsets are about to be deleted.
+// IDOfOffsets returns the id of the topic to which the offsets stored under a topic name belong, or zero if that is unknown. The
+// result isReplaced is true if that topic was deleted, so that its offsets are about to be deleted.
 func (c *Checker) IDOfOffsets(name string) (id [16]byte, isReplaced bool) {
 	if c.o.Topics == nil {
 		return id, false
@@ -214,7 +215,8 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 	return err
 }
 
-// replaceTopics deletes the offsets that belong to the stored ids of topics, if the brokers agree on the new ids.
+// replaceTopics handles topics that were recreated with new ids. If the brokers agree on a new id, it deletes the offsets of the
+// old topic.
 func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) error {
 	defer c.lock()()
 	return c.whereConfirmed(ctx, ids, func(confirmed map[string][16]byte) error {
@@ -232,7 +234,8 @@ func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) er
 	})
 }
 
-// whereConfirmed calls change with those of the ids that the brokers agree on. It fails if some are left.
+// whereConfirmed calls change with the topic ids that the brokers agree on. It then fails if they disagree about any of the
+// others.
 func (c *Checker) whereConfirmed(ctx context.Context, ids map[string][16]byte, change func(map[string][16]byte) error) error {
 	confirmed, err := c.o.Topics.Confirm(ctx, ids)
 	if err == nil && len(confirmed) > 0 {
@@ -244,7 +247,8 @@ func (c *Checker) whereConfirmed(ctx context.Context, ids map[string][16]byte, c
 	return err
 }
 
-// Await fails if the stored offsets belong to earlier topics than those of a request. It first waits for a check.
+// Await fails if a request uses a topic whose stored offsets belong to an earlier topic of the same name. Before it fails, it
+// waits for the checker to compare the topics again.
 func (c *Checker) Await(req group.Request) error {
 	return c.await(func() bool { return c.o.Topics == nil || c.hasStoredTopics(req) })
 }
@@ -297,8 +301,8 @@ func (c *Checker) hasStoredTopics(req group.Request) bool {
 	return ok
 }
 
-// isStoredTopic returns false if a name has another stored id, or if its offsets are set aside. The id is zero if the request
-// has none. It does not need the brokers.
+// isStoredTopic returns false if the id stored for a topic name differs from the given one, or if the topic's offsets are hidden
+// because it seemed deleted. The id is zero if the request has none. isStoredTopic works even if the brokers are down.
 func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) bool {
 	if id == ([16]byte{}) {
 		var err error
@@ -312,8 +316,8 @@ func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) b
 	return c.stored.see(c.o.Topics.ClusterID(), name, id) && !c.stored.isSetAside(name, id)
 }
 
-// findTopicID asks the brokers only for names that may have offsets, because a topic may have just taken the name. The
-// first question of a request sets the deadline for all of them.
+// findTopicID returns the current id of a topic. It asks the brokers only if offsets may be stored under the name, because a new
+// topic may have just taken that name. The first lookup of a request sets the deadline for all of its lookups.
 func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error) {
 	if _, isStored := c.stored.get(name); !isStored && !c.stored.hasMarks(name) {
 		return c.o.Topics.ID(name), nil

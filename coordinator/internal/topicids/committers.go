@@ -7,14 +7,14 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// A tool or a job can create a topic again and at once commit a higher offset for it, without a fetch. Unless kcoord asks the
-// brokers, that commit counts for the old topic, and is deleted with it. A question for each commit would double its latency.
-// So only the first commit of a connection for a group and a topic asks.
+// A tool or a job can recreate a topic and at once commit a higher offset for it, without a fetch. Unless kcoord asks the brokers
+// for the topic's id, that commit counts for the old topic, and is deleted with it. Asking for each commit would double its
+// latency. So kcoord asks only at a connection's first commit for each group and topic.
 
-// committersPerGeneration limits the memory to about 5 MB. A committer that is forgotten costs one more question.
+// committersPerGeneration limits the memory to about 5 MB. Forgetting a committer only costs one more request to the brokers.
 const committersPerGeneration = 100_000
 
-// A committer is a connection that commits a topic for a group.
+// A committer is a connection that commits a group's offsets of one topic.
 type committer struct {
 	connection   uint64
 	group, topic string
@@ -32,7 +32,7 @@ func newCommitters() committers {
 	return committers{seed: maphash.MakeSeed(), recent: map[uint64]struct{}{}}
 }
 
-// missing returns the committers of a request that were not added. It returns none for a request that is no commit.
+// missing returns the committers of a request that are not verified yet. It returns none if the request is not a commit.
 func (c *committers) missing(connection uint64, req group.Request) (missing []committer) {
 	check := func(group, topic string) {
 		if one := (committer{connection, group, topic}); !c.has(one) {
@@ -68,7 +68,7 @@ func (c *committers) has(one committer) bool {
 	return isOlder
 }
 
-// add ignores the connection 0, which stands for all callers without a connection.
+// add remembers verified committers. It ignores the connection 0, which stands for all callers without a connection.
 func (c *committers) add(verified []committer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// RunExpiry deletes the offsets that were set aside, once their retention time is over.
+// RunExpiry deletes the offsets that kcoord has kept for topics that seem deleted, once their retention time is over.
 func (c *Checker) RunExpiry(ctx context.Context) {
 	for wait.Sleep(ctx, setaside.ExpiryInterval) == nil {
 		if err := c.expire(); err != nil && ctx.Err() == nil {
@@ -33,7 +33,8 @@ func (c *Checker) expire() error {
 	return nil
 }
 
-// findSetAside returns the groups of each shard that have set offsets aside. It unmarks the topics that none of them has.
+// findSetAside returns, for each shard, the groups that keep hidden offsets of topics that seem deleted. If no group keeps
+// offsets of such a topic any more, it removes the topic's mark.
 func (c *Checker) findSetAside() (byShard [][]string, _ error) {
 	defer c.lock()()
 	marked := c.stored.allSetAside()

@@ -12,10 +12,10 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// groupsWith returns the groups of a shard that may have offsets of some topics. It loads none of them.
+// groupsWith returns the groups of a shard that may have offsets of some topics, without loading any group.
 //
-// A group leaves memory only when its records are durable. So the scan sees all offsets that such a group had when the
-// shard answered.
+// A group is evicted from memory only when its records are durable. So the scan of the disk sees all offsets that an evicted
+// group had when the shard answered.
 func groupsWith(s shards.Group, topics map[string][16]byte) ([]string, error) {
 	found, err := shards.Ask[group.TopicsFound](s, group.Request(group.FindTopics{Topics: topics}))
 	if err != nil || len(found.OnDisk) == 0 {
@@ -36,7 +36,8 @@ func groupsWith(s shards.Group, topics map[string][16]byte) ([]string, error) {
 	return ids, err
 }
 
-// groupsWithSetAside returns the wanted topics whose offsets the groups of a shard have set aside, by group. It loads no group.
+// groupsWithSetAside maps each group of a shard to the topics whose offsets it has set aside because they seem deleted. It
+// includes only the topics that isWanted accepts, and loads no group.
 func groupsWithSetAside(s shards.Group, isWanted func(setaside.Topic) bool) (map[string][]setaside.Topic, error) {
 	byGroup := map[string][]setaside.Topic{}
 	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {

@@ -24,10 +24,10 @@ import (
 // never see it.
 const topicShard = upgrade.LedgerShard - 1
 
-// topicKeyPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.
+// topicKeyPrefix does not begin with one of Kafka's record types, so indexes assign the records to no group or transactional id.
 const topicKeyPrefix = "kcoord.topic."
 
-// storedTopic says which topic the offsets of a name belong to, if their records have no topic id.
+// storedTopic identifies the topic that the offsets under a topic name belong to, if their own records have no topic id.
 type storedTopic struct {
 	id [16]byte
 	// until is the latest commit time of these offsets, in Unix milliseconds. Later offsets may belong to a newer topic:
@@ -51,8 +51,8 @@ func decodeTopic(value []byte) (t storedTopic, ok bool) {
 	return storedTopic{id: [16]byte(value), until: int64(binary.BigEndian.Uint64(value[16:])), cluster: string(value[24:])}, true
 }
 
-// topicLog is the log of topicShard. Only new ids and marks wait for a sync, or report an error. If another record is lost,
-// offsets of a deleted topic may stay, but none is deleted wrongly.
+// topicLog is the log of topicShard. Only the writes of new ids and of marks wait for a sync and report errors. If any other
+// record is lost, offsets of a deleted topic may stay, but none is deleted wrongly.
 type topicLog struct {
 	backend storage.Backend
 
@@ -72,7 +72,7 @@ type forgottenTopic struct {
 	at time.Time
 }
 
-// keepForgotten is longer than transactions usually last.
+// keepForgotten is how long the id of a deleted topic is remembered. It is longer than transactions usually last.
 const keepForgotten = time.Hour
 
 func (l *topicLog) open(backend storage.Backend) error {
@@ -149,7 +149,8 @@ func (l *topicLog) lastID(name string) [16]byte {
 	return cmp.Or(l.byName[name].id, l.forgotten[name].id)
 }
 
-// isReady reports whether the brokers have shown an id for a name, and the groups have the offsets of that topic.
+// isReady reports whether the brokers have shown this id for a topic name, and the groups' offsets belong to that topic and are
+// not set aside.
 func (l *topicLog) isReady(name string, id [16]byte) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -157,8 +158,8 @@ func (l *topicLog) isReady(name string, id [16]byte) bool {
 	return t.isCurrent && t.id == id && !slices.Contains(l.marks[name], id)
 }
 
-// see notes the id that the brokers show for a name. It returns false if the name has another stored id. Ids of another
-// cluster do not count, because an operator who moves a data folder wants to keep its offsets.
+// see records the id that the brokers show for a topic name. It returns false if a different id is stored for the name. Stored
+// ids from another cluster do not count, because an operator who moves a data folder wants to keep its offsets.
 func (l *topicLog) see(cluster, name string, id [16]byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -184,7 +185,7 @@ func (l *topicLog) noteRemoved(name string) {
 	}
 }
 
-// namesExcept returns the stored names that are no keys of a map.
+// namesExcept returns the stored topic names that are not keys of listed.
 func (l *topicLog) namesExcept(listed map[string][16]byte) (names []string) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -196,7 +197,7 @@ func (l *topicLog) namesExcept(listed map[string][16]byte) (names []string) {
 	return names
 }
 
-// extend notes that the offsets of a name up to a commit time belong to its stored id.
+// extend records that the offsets under a topic name belong to its stored topic id, up to the given commit time.
 func (l *topicLog) extend(name string, committed time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
 
-// A mark is a record in topicShard. It says that groups may have set offsets of a topic aside. It is durable before the first
-// group does so, and is deleted after the last one has got them back. So a start need not search the groups.
+// A mark is a record in topicShard. It says that groups may keep hidden offsets of a topic that seems deleted (see package
+// setaside). It is durable before the first group hides such offsets, and is deleted after the last group has got them back. So a
+// start need not search the groups.
 
 // markKeyPrefix is followed by setaside.Topic.Label.
 const markKeyPrefix = "kcoord."
@@ -61,7 +62,8 @@ func (l *topicLog) markSetAside(ids map[string][16]byte) error {
 func (l *topicLog) unmarkSetAside(topics []setaside.Topic) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// After an error the tombstones may be durable. So the marks leave memory anyway, and the next removal writes them again.
+	// The tombstones may be durable even after an error. So delete the marks from memory in either case. The next removal of
+	// offsets writes them again.
 	for _, t := range topics {
 		if l.absent[t.Name].id == t.ID {
 			l.endAbsence(t.Name, [16]byte{})

@@ -13,8 +13,8 @@ import (
 
 var errPending = errors.New("an open transaction has offsets of these topics")
 
-// putBack gives all groups their offsets of the topics that have returned. The brokers must agree, because one that lags can
-// show a deleted topic.
+// putBack restores the hidden offsets of topics that seemed deleted and have returned, in all groups. The brokers must agree that
+// a topic is back, because one that lags can still show a deleted topic.
 func (c *Checker) putBack(ctx context.Context) error {
 	defer c.lock()()
 	ids := map[string][16]byte{}

@@ -16,16 +16,17 @@ import (
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
 
-// brokerWait is how long Verify waits for the brokers. A slow broker should only slow a fetch, because some libraries retry an
-// error for less than a second. But heartbeats wait behind the request, and a session may be as short as 6 s.
+// brokerWait is how long Verify waits for the brokers. It must be long enough that a slow broker delays a fetch instead of
+// failing it, because some libraries retry an error for less than a second. It must not be much longer, because heartbeats wait
+// behind the request, and a session may be as short as 6 s.
 const brokerWait = 2500 * time.Millisecond
 
 // From these versions on, the client names the topic id of a commit itself.
 const firstCommitByID, firstTxnCommitByID = 10, 6
 
-// Verify is like Await, but also notices a topic that was created again since the latest refresh. It gives a request by
-// name the new id. It asks the brokers only for group.Machine.TopicsInDoubt, and for the topics that a connection commits
-// to a group for the first time. It fails if they do not answer.
+// Verify is like Await, but also notices a topic that was recreated since the latest refresh. If the request identifies that
+// topic by name, Verify puts the new id into the request. It asks the brokers only about group.Machine.TopicsInDoubt, and about
+// the topics for which a connection commits a group's offsets for the first time. It fails if they do not answer.
 func (c *Checker) Verify(req group.Request) error {
 	req, connection := splitConnection(req)
 	if c.o.Topics == nil || !mayUseNames(req) {
@@ -80,8 +81,9 @@ func (c *Checker) currentIDs(names []string) [][16]byte {
 	return ids
 }
 
-// listsDespite reports whether a request for all offsets goes on after a failed check. Operators need kcoord's own lists during
-// an outage. Other tools must not wait forever because kcoord's account may not describe one of a group's topics.
+// listsDespite reports whether a request for all offsets of a group is served even though the check of its topics has failed.
+// That is so for kcoord's own requests, because operators need them during an outage. For other tools it is so if kcoord's
+// account may not describe one of the group's topics, because they would otherwise wait forever.
 func listsDespite(r group.Fetch, err error) bool {
 	return r.Topics == nil && (r.Memory == nil || errors.Is(err, kerr.TopicAuthorizationFailed))
 }
@@ -97,7 +99,7 @@ func splitConnection(req group.Request) (_ group.Request, connection uint64) {
 	return req, 0
 }
 
-// awaitsCheck reports whether the offsets of a name are about to be removed or put back.
+// awaitsCheck reports whether the offsets of a topic are about to be removed or put back.
 func (c *Checker) awaitsCheck(name string) bool {
 	_, isReplaced := c.IDOfOffsets(name)
 	return isReplaced || c.stored.isSetAside(name, c.o.Topics.ID(name))
@@ -155,7 +157,8 @@ func (c *Checker) updateIDs(req group.Request) bool {
 	return true
 }
 
-// updateID replaces an outdated id. Then it returns the number of partitions of the new topic, or 0 if there is none.
+// updateID replaces an outdated topic id, and reports whether it did. If so, it also returns the number of partitions of the new
+// topic, or 0 if there is no such topic.
 func (c *Checker) updateID(name string, id *[16]byte) (partitions int32, isNew bool) {
 	current := c.o.Topics.ID(name)
 	if *id == current || *id == [16]byte{} {

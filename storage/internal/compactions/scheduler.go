@@ -53,8 +53,9 @@ func (c *Scheduler) Postpone() {
 	time.AfterFunc(Pause, func() { set(false); c.grant() })
 }
 
-// UntilPostponed returns a context that ends with the cause when compactions are postponed. A manual compaction needs it: pebble
-// prefers its own compactions, and repeats them until they fit. Use only one such context at a time.
+// UntilPostponed returns a context that is canceled with the given cause when compactions are postponed. Without it, a manual
+// compaction could wait indefinitely: pebble prefers its own compactions, and repeats them until they fit on the disk. Use only
+// one such context at a time.
 func (c *Scheduler) UntilPostponed(parent context.Context, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	c.mu.Lock()
@@ -86,7 +87,7 @@ func (c *Scheduler) canRun() bool {
 	return c.started && !c.isPostponed && !c.closed && !c.running
 }
 
-// acquire reserves the only compaction slot, and registers a call of db.
+// acquire reserves the only compaction slot, and registers that the caller is about to use c.db.
 func (c *Scheduler) acquire() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -66,8 +66,8 @@ func (f *file) flush() error {
 	blocks := f.buf[:(len(f.buf)+blockSize-1)/blockSize*blockSize]
 	clear(blocks[len(f.buf):])
 	_, err := f.WriteAt(blocks, f.start)
-	// The disk may need larger blocks, or a limit may have cut the write short. An ordinary write then succeeds, or fails
-	// with the real cause.
+	// A direct write can fail because the disk needs larger blocks, or because a limit has cut the write short. An ordinary write
+	// then succeeds, or fails with the real cause.
 	if errors.Is(err, syscall.EINVAL) && setDirect(f.Fd(), false) == nil {
 		_, err = f.WriteAt(blocks, f.start)
 	}

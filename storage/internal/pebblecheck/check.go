@@ -104,8 +104,8 @@ func damagedAt(name string, offset int) error {
 	return damaged("%s has a bad record at byte %d", name, offset)
 }
 
-// asDamage turns an error of pebble into storage.ErrCorrupt, because pebble marks only some damage as such. A failed system
-// call is no damage, unless a file is missing.
+// asDamage turns an error of pebble into storage.ErrCorrupt, because pebble marks only some damage as such. A failed system call
+// counts as damage only if a file is missing.
 func asDamage(subject string, err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); err == nil || ok && !errors.Is(errno, os.ErrNotExist) {
 		return err

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// endFile holds a syncedEnd. Pebble ignores it. Its name sorts before the WALs, so a program that copies an open
-	// database in that order gets no end beyond its copy of the WAL.
+	// endFile records how far the newest WAL was synced (see syncedEnd). Pebble ignores the file. Its name sorts before the WALs.
+	// So if a program copies an open database in that order, the copied file never points beyond the end of the copied WAL.
 	endFile = "000000.synced"
 	// The file has the WAL's number, the length and a checksum, in little-endian order.
 	endChecksumAt, endSize = 16, 20

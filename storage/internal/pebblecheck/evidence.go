@@ -7,12 +7,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// NoteWAL stores the number of the newest WAL in the name of an empty file, which pebble ignores. Otherwise the loss of
-// that WAL would look like a crash just before its creation. The note needs no sync, because a stale or missing one is
-// harmless.
+// NoteWAL stores the number of the newest WAL in the name of an empty file, which pebble ignores. Otherwise the loss of that WAL
+// would look like a crash just before its creation. The file needs no sync, because a stale or missing one is harmless.
 //
-// REQUIRES: the folder was synced after the WAL was created, and pebble.Open has returned. The WAL that pebble.Open creates
-// needs no note, because the OPTIONS file follows it.
+// REQUIRES: the folder was synced after the WAL was created, and pebble.Open has returned. The WAL that pebble.Open creates needs
+// no such file, because pebble writes the OPTIONS file after it.
 func NoteWAL(fs vfs.FS, dir string, number uint64) error {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -31,10 +30,11 @@ func NoteWAL(fs vfs.FS, dir string, number uint64) error {
 	return err
 }
 
-// WrapWAL wraps a WAL that pebble is about to write, and gives each chunk the exact sync offset. Pebble's own
-// count leaves out each write that fills a block, so it falls far behind after large batches.
+// WrapWAL wraps a WAL that pebble is about to write, and corrects the sync offset in each chunk's header. Pebble's own count
+// leaves out each write that fills a block, so it falls far behind after large batches.
 //
-// After each sync, it also stores the synced end beside the WAL. It uses fs for that, which must not wait for space.
+// After each sync, the wrapper also stores the synced length in a file beside the WAL. It writes that file through fs, which must
+// not wait for disk space.
 func WrapWAL(wal vfs.File, fs vfs.FS, path string) vfs.File {
 	number, _ := walFiles.number(fs.PathBase(path))
 	return &correctedWAL{File: wal, end: &endWriter{fs: fs, path: fs.PathJoin(fs.PathDir(path), endFile), wal: number}}

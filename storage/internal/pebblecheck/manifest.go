@@ -37,7 +37,7 @@ func (d *Database) readManifest(number uint64) error {
 		d.manifest.apply(record)
 		count++
 	}
-	// Pebble syncs two records before it switches to a new MANIFEST. Only the first MANIFEST begins with one.
+	// Pebble syncs two records before it switches to a new MANIFEST. Only a database's first MANIFEST may have a single record.
 	if count == 0 || count == 1 && number > 1 {
 		return damagedAt(name, f.end)
 	}

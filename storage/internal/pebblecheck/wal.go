@@ -46,13 +46,15 @@ func (d *Database) checkWALs() error {
 	return nil
 }
 
-// checkWALsExist looks for the oldest and the newest WAL. A missing one between them leaves a gap in the sequence numbers.
+// checkWALsExist checks that the oldest and the newest WAL exist. A missing WAL between them shows as a gap in the sequence
+// numbers.
 //
-// All files take their numbers from one counter. While pebble opens a database, it sets oldestWAL to a number without a
-// file. It then creates a MANIFEST, a WAL and an OPTIONS file, in this order. Each later oldestWAL has a file.
+// All files take their numbers from one counter. While pebble opens a database, it sets oldestWAL to a number without a file. It
+// then creates a MANIFEST, a WAL and an OPTIONS file, in this order. Each later oldestWAL has a file.
 //
-// So oldestWAL has a file if it is newer than the MANIFEST. Pebble also replaces a MANIFEST that is too large. Then a
-// note proves that the start was complete, and oldestWAL has a file if it is newer than the OPTIONS file.
+// So oldestWAL must have a file if it is newer than the MANIFEST. But pebble also replaces a MANIFEST that is too large. In that
+// case, the file that NoteWAL writes proves that the start was complete, and oldestWAL must have a file if it is newer than the
+// OPTIONS file.
 func (d *Database) checkWALsExist(live []uint64, synced syncedEnd) error {
 	m, created := d.manifest, noteFiles.numbers(d.names)
 	if m.oldestWAL > m.number || optionsFiles.newest(d.names) < m.oldestWAL && m.oldestWAL <= noteFiles.newest(d.names) {
@@ -94,8 +96,8 @@ func (f *recordFile) mayBeTorn() bool {
 			previous = c.syncOffset
 			distinct++
 		}
-		// Uncorrected sync offsets are too low, but each change proves a sync. The first of these syncs may have begun
-		// before the bad chunk was written. The second one began afterwards.
+		// Sync offsets that WrapWAL has not corrected are too low, but each change of the value proves a sync. The first of these
+		// syncs may have begun before the bad chunk was written. The second began afterwards, so it has covered the bad chunk.
 		if c.syncOffset > uint64(f.end) || distinct > 2 {
 			return false
 		}

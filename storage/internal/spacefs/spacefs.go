@@ -1,5 +1,6 @@
-// Package spacefs keeps a full disk from failing pebble's writes. A write that finds no space has changed nothing that a
-// retry could hide, so it is repeated with space from the reserve. A failed sync is never repeated.
+// Package spacefs keeps a full disk from failing pebble's writes. If a write finds no space, the package frees some of the
+// reserved space and repeats the write. That is safe, because such a write has changed nothing that a retry could hide. A failed
+// sync is never repeated.
 package spacefs
 
 import (
@@ -11,14 +12,15 @@ import (
 	"github.com/kcoord/kcoord/internal/diskspace"
 )
 
-// ErrPostponed ends a compaction that does not fit. It must not wait, because its unfinished tables hold the space that
-// flushes need.
+// ErrPostponed ends a compaction that does not fit on the disk. The compaction must not wait for space, because its unfinished
+// tables hold the space that flushes need.
 var ErrPostponed = errors.New("the disk has no room for a compaction")
 
 // Compaction is the category of the files that can get ErrPostponed.
 const Compaction vfs.DiskWriteCategory = "pebble-compaction"
 
-// Wrap lets the files in a folder use the reserve. Without a disk, it returns the file system itself.
+// Wrap returns a file system in which the files of a folder can use the disk's reserved space. If disk is nil, it returns base
+// itself.
 func Wrap(base vfs.FS, dir string, disk *diskspace.Disk) vfs.FS {
 	if disk == nil {
 		return base
@@ -57,7 +59,7 @@ func (fs spaceFS) Rename(oldName, newName string) error {
 	return fs.disk.Write(0, func() error { return fs.FS.Rename(oldName, newName) })
 }
 
-// Remove gives the space to the reserve before another program takes it.
+// Remove deletes a file, and adds the freed space to the reserve before another program can take it.
 func (fs spaceFS) Remove(name string) error {
 	defer fs.disk.UpdateSoon()
 	return fs.FS.Remove(name)

@@ -156,7 +156,7 @@ func (f *file) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsuppo
 // Preallocate does nothing, because space is short.
 func (f *file) Preallocate(_, _ int64) error { return nil }
 
-// SyncTo does nothing, because it promises nothing.
+// SyncTo does nothing, which is allowed because it does not promise durability.
 func (f *file) SyncTo(int64) (fullSync bool, err error) { return false, nil }
 
 func (f *file) Sync() error { return f.fs.queue.do(0, func() error { return f.onDisk.Sync() }) }

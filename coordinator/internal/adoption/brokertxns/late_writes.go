@@ -25,12 +25,12 @@ const (
 	describePause = 200 * time.Millisecond
 )
 
-// writes says whether a write of an id may still reach a broker.
+// writes tracks whether a write of a transactional id may still reach a broker.
 type writes struct {
 	inFlight int
 	overdue  int // how many of the writes in flight are no longer awaited
-	// isLost is true after a write without a response. It is also true after offsets for a group that the Verifier has not
-	// seen added, because the producer may have sent them before.
+	// isLost is true after a write got no response. It is also true after the producer has committed offsets for a group that the
+	// Verifier has not seen it add to the transaction, because the producer may have sent those offsets before.
 	isLost bool
 	// isUnknown is true if the Verifier may have missed writes of the transaction, or their responses.
 	isUnknown bool
@@ -53,8 +53,9 @@ func (v *Verifier) EndWrite(r txn.EndWrite) {
 	}
 }
 
-// prepareEnd waits briefly for the writes in flight. If a write may still arrive then, it puts the transaction's partitions in
-// doubt, before the broker's coordinator forgets them. It returns the code for the EndTxn.
+// prepareEnd waits briefly for the writes in flight. If a write may still arrive after that wait, it records that the
+// transaction's partitions may get late records, before the broker's coordinator forgets those partitions. It returns the error
+// code for the EndTxn.
 func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 {
 	for deadline := time.Now().Add(txn.MaxWriteWait); v.awaitsWrites(id, deadline); {
 		if wait.Sleep(ctx, writePoll) != nil {
@@ -104,7 +105,8 @@ func (v *Verifier) awaitsWrites(id uint64, deadline time.Time) bool {
 	return t != nil && t.inFlight > t.overdue
 }
 
-// noteDoubt returns an error code unless the doubt is durable.
+// noteDoubt records that some partitions may get late records of a producer. It returns an error code if it cannot store this
+// durably.
 func (v *Verifier) noteDoubt(r txn.Pass, topics txn.Topics) int16 {
 	if len(topics) > 0 && v.o.NoteDoubt(txn.NoteDoubt{TransactionalID: r.TransactionalID, Producer: r.Producer, Topics: topics}) != nil {
 		return kerr.NotCoordinator.Code

@@ -26,7 +26,8 @@ import (
 )
 
 const (
-	// maxSize limits the sum of all ids and their targets. Beyond it, the Verifier starts again, as after an election.
+	// maxSize limits the total number of transactional ids and targets in memory. Beyond it, the Verifier forgets them all, as
+	// after an election.
 	maxSize    = 200_000
 	askTimeout = 2 * time.Second
 )
@@ -56,7 +57,7 @@ type Verifier struct {
 type transaction struct {
 	targets map[uint64]bool // nil: the producer has asked for its end
 	end     txn.Action      // the request that has set targets to nil
-	// producer has sent the latest request other than InitProducerId. Requests of its earlier epochs change nothing.
+	// producer is the sender of the latest request other than InitProducerId. Requests with its earlier epochs change nothing.
 	producer txn.Producer
 	writes
 }
@@ -127,8 +128,8 @@ func (v *Verifier) targetsOf(r txn.Pass) (all []uint64) {
 	return all
 }
 
-// follow notes a request. A write needs a check if its transaction may lack one of its targets. An EndTxn needs one if a write may
-// arrive after it.
+// follow records a request, and reports whether it needs a check. A write needs one if it goes to a partition or group that may
+// not be part of its transaction. An EndTxn needs one if a write may arrive after it.
 func (v *Verifier) follow(id uint64, r txn.Pass, targets []uint64) (t *transaction, needsCheck bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -193,7 +194,8 @@ func (v *Verifier) add(t *transaction, targets []uint64) {
 	v.size += len(t.targets)
 }
 
-// ask returns the coordinator's refusal, or 0. A broker before Kafka 3.6 gets a request without an id, which changes nothing.
+// ask asks the broker's coordinator to verify a write, and returns the error code of its refusal, or 0. A broker before Kafka 3.6
+// gets an older version of the request, which has no transactional id and changes nothing.
 func (v *Verifier) ask(ctx context.Context, r txn.Pass) int16 {
 	question := kmsg.AddPartitionsToTxnRequestTransaction{
 		TransactionalID: r.TransactionalID, ProducerID: int64(r.Producer.ID), ProducerEpoch: int16(r.Producer.Epoch), VerifyOnly: true,

@@ -47,7 +47,8 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose, from sourc
 	return all
 }
 
-// locate sorts the rounds by the broker that coordinates their group. The rest needs no broker, or has failed.
+// locate groups the rounds by the broker that coordinates their group. The result rest has the rounds that need no broker, or
+// whose lookup has failed.
 func locate(ctx context.Context, brokers Brokers, all []*round) (byNode map[int32][]*round, rest []*round) {
 	var asking []*round
 	var ids []string
@@ -161,12 +162,12 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 	}
 }
 
-// bypass is the error of a bypassed group.
+// bypass is the error for a group that another client uses directly at the broker, bypassing kcoord.
 type bypass struct {
 	kind, group string
 	found       string // the first foreign offset
-	// mayBeOwnLoss reports that the mirror has not written the group since its start. So the offset may be a copy of a change
-	// that kcoord has lost.
+	// mayBeOwnLoss means that the mirror has not written the group since it started. So the unexpected offset may be the mirror's
+	// own copy of a change that kcoord has since lost.
 	mayBeOwnLoss bool
 	hasLower     bool // an import would rewind at least one partition
 }

@@ -24,7 +24,7 @@ const (
 	firstWithIDs      = 10
 	lastWithRetention = 4 // of OffsetCommit
 
-	// ownRetention is the retention time that a commit requests if the broker's would end too early.
+	// ownRetention is the retention time that a commit requests if the broker's own setting would expire the offsets too early.
 	ownRetention = 365 * 24 * time.Hour
 )
 
@@ -193,7 +193,8 @@ func (r *round) commit(ctx context.Context, offsets []cluster.Offset) (written [
 	return written, cmp.Or(refusal, unknown)
 }
 
-// commitRequest names the topics by id if the broker allows that. Then no offset reaches a newer topic of the same name.
+// commitRequest builds an OffsetCommit. It identifies the topics by id if the broker allows that, so that no offset reaches a
+// newer topic of the same name.
 func (r *round) commitRequest(offsets []cluster.Offset) *kmsg.OffsetCommitRequest {
 	req, partitions := kmsg.NewPtrOffsetCommitRequest(), make([]kmsg.OffsetCommitRequestTopicPartition, len(offsets))
 	req.Version, req.Group = firstWithIDs, r.id
@@ -218,8 +219,8 @@ func (r *round) commitRequest(offsets []cluster.Offset) *kmsg.OffsetCommitReques
 	return req
 }
 
-// deleteOffsets returns the offsets that are gone. Those of a deleted topic stay until the broker's coordinator
-// learns of the deletion.
+// deleteOffsets deletes offsets at the broker, and returns those that are gone. The offsets of a deleted topic stay until the
+// broker's coordinator learns of the topic's deletion.
 func (b *broker) deleteOffsets(ctx context.Context, group string, offsets []cluster.Offset) (gone []cluster.Offset, _ error) {
 	isUnknown := map[string]bool{}
 	for _, chunk := range chunks(group, offsets) {

@@ -2,12 +2,12 @@ package mirror
 
 import "context"
 
-// A member of a consumer group keeps its id when it joins at the broker, after a give-back or the loss of kcoord. If it
-// got one of its earlier epochs there, the broker would accept its stale commits. So the mirror raises the broker's group
-// epoch to kcoord's. No request sets an epoch, but each visit adds one.
+// A member of a consumer group keeps its id when it joins at the broker, after the group is given back or kcoord is lost. If it
+// got one of its earlier epochs there, the broker would accept its stale commits. So the mirror raises the broker's group epoch
+// to kcoord's. No request sets an epoch directly, but each visit adds one. In a visit, a temporary member joins and leaves.
 const (
-	// maxEpochGap limits the visits for a group, apart from two for each member. A larger gap stays, because a stale commit
-	// would have to be late by that many rebalances.
+	// maxEpochGap limits the visits that raise a group's epoch; each member adds two to the limit. The mirror leaves a larger gap
+	// between the epochs as it is, because a stale commit would have to be late by that many rebalances.
 	maxEpochGap = 1000
 	// maxBatchVisits limits the visits of a batch, because they delay the next offsets. It does not apply to a flush.
 	maxBatchVisits = 32

@@ -116,8 +116,8 @@ func (r *round) checkMetadata(ctx context.Context) error {
 	return nil
 }
 
-// checkMetadataByCopy is for a broker that hides its limit. Its copy shows the lengths that it accepts, and the metadata
-// that the mirror had to drop.
+// checkMetadataByCopy estimates whether a broker that hides its metadata limit accepts the longest metadata. The offsets that the
+// mirror has copied there show which lengths the broker accepts, and which metadata the mirror had to drop.
 func (r *round) checkMetadataByCopy(longest cluster.Offset) error {
 	there, _ := find(r.atBroker, longest)
 	wasDropped := contains(r.atBroker, longest) && there.Metadata == ""
@@ -166,7 +166,7 @@ func (r *round) checkTopics(ctx context.Context) error {
 	for _, t := range resp.Topics {
 		name := *cmp.Or(t.Topic, new(""))
 		id, hasID := r.TopicIDs[name]
-		// Brokers that do not tell the operations send one of these two numbers.
+		// Brokers that do not report the authorized operations send one of these two numbers.
 		mayRead := t.AuthorizedOperations == math.MinInt32 || t.AuthorizedOperations == 0 || t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) != 0
 		switch {
 		case t.ErrorCode == kerr.TopicAuthorizationFailed.Code, !mayRead:

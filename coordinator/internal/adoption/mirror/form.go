@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// form is the kind of group that the broker has. It decides when the offsets expire there, and which error members get
-// after the loss of kcoord. The mirror changes it with a member that joins and leaves.
+// form is the type of a group at the broker. It decides when the offsets expire there, and which error the members get there if
+// kcoord is lost. The mirror changes the form by joining and leaving the group with a temporary member.
 type form uint8
 
 const (
@@ -38,8 +38,8 @@ type description struct {
 	lacksConsumers  bool  // the broker does not serve KIP-848
 }
 
-// describe sets the description of each round. An ordinary round can do without it, because the broker refuses the
-// mirror's commits for a group with members.
+// describe fetches the description of each round's group from the broker. An ordinary round can do without it, because the broker
+// refuses the mirror's commits for a group with members.
 func (b *broker) describe(ctx context.Context, rounds []*round) {
 	isConsumer := make(map[string]bool, len(rounds))
 	for _, r := range rounds {
@@ -107,7 +107,8 @@ func (r *round) visitAsConsumer(ctx context.Context) error {
 	return nil
 }
 
-// visitAsClassic only asks for a member id. That turns an empty consumer group into a simple group, and starts no rebalance.
+// visitAsClassic sends a classic JoinGroup that only asks for a member id. That turns an empty consumer group into a simple group
+// (a classic group that never had members), and starts no rebalance.
 func (r *round) visitAsClassic(ctx context.Context) error {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.RebalanceTimeoutMillis, req.ProtocolType, req.Protocols = r.id, 1000, "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}

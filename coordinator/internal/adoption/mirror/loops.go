@@ -74,8 +74,8 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 	}
 }
 
-// runSweeps compares all groups after the start, after the mirror was turned on, and periodically. While the mirror is
-// off, rare sweeps only expire the notes of deleted groups.
+// runSweeps compares all groups with the broker's copies: after the start, after the mirror was turned on, and periodically.
+// While the mirror is off, sweeps are rare, and only expire the mirror's notes about deleted groups.
 func (m *Mirror) runSweeps(ctx context.Context) {
 	m.mustSweep.Store(true)
 	for last, delay := time.Now(), firstSweep; wait.Sleep(ctx, delay) == nil; delay = time.Second {

@@ -21,7 +21,8 @@ type CommitLog interface {
 	Latest(ctx context.Context, group string) (commitlog.Commit, error)
 }
 
-// unexplained is the error for foreign offsets while the broker's log has not been read.
+// unexplained is the error for offsets at the broker that the mirror does not recognize, while it has not yet read the broker's
+// log to find their cause.
 type unexplained struct {
 	since time.Time
 	cause error
@@ -31,7 +32,7 @@ func (u unexplained) Error() string {
 	return "the broker has other offsets than the mirror wrote, and kcoord is still looking for the reason: " + u.cause.Error()
 }
 
-// isReadingLog reports whether the round has ended in the middle of a long log.
+// isReadingLog reports whether the round has ended before it could read the broker's __consumer_offsets to the end.
 func (r *round) isReadingLog() bool {
 	u, _ := errors.AsType[unexplained](r.err)
 	return errors.Is(u.cause, commitlog.ErrStillReading)
@@ -74,7 +75,8 @@ func (r *round) findLostWrite(ctx context.Context) error {
 	return nil
 }
 
-// postponeBypass returns an error, unless the log has been unreadable for too long. A long log may take any time.
+// postponeBypass returns an error that delays the report of a bypass until the broker's log has been read. It returns nil if the
+// log has been unreadable for too long. A read that is still advancing has no time limit.
 func (r *round) postponeBypass(cause error) error {
 	since := time.Now()
 	if earlier, ok := errors.AsType[unexplained](r.m.queue.latestError(r.id)); ok && !errors.Is(cause, commitlog.ErrStillReading) {

@@ -16,9 +16,9 @@ const (
 	shortMarkerWait, longMarkerWait = 100 * time.Millisecond, 3 * time.Second
 )
 
-// awaitMarkers waits for the commits whose offsets the rounds may have read, and stops the rounds whose commits still lack
-// markers. If kcoord were lost now, the operator would abort the rest of these transactions, and their input would be
-// skipped. Later commits do not matter, because the rounds have read their groups.
+// awaitMarkers waits for the markers of the committed transactions whose offsets the rounds may have read. It stops a round if
+// such a transaction still lacks markers: if kcoord were lost now, the operator would abort the rest of the transaction, and the
+// copied offsets would skip its input. Later transactions do not matter, because the rounds have already read their groups.
 func awaitMarkers(ctx context.Context, all []*round, p purpose, committing func() ([]Commit, error)) {
 	rounds := slices.DeleteFunc(slices.Clone(all), func(r *round) bool { return !r.needsBroker || len(r.Offsets) == 0 })
 	if len(rounds) == 0 {
@@ -57,7 +57,7 @@ type commits struct {
 	err error
 }
 
-// shareCommitting is Store.Committing, which asks each shard, for many callers at once.
+// shareCommitting is like Store.Committing, but concurrent callers share one call, because each call asks all shards.
 func (m *Mirror) shareCommitting() ([]Commit, error) {
 	shared, ok := m.committing.Do(struct{}{}, func([]struct{}) (c commits) {
 		c.all, c.err = m.store.Committing()
@@ -71,7 +71,8 @@ func (m *Mirror) shareCommitting() ([]Commit, error) {
 
 func (c Commit) concerns(r *round) bool { return c.Concerns(r.id) }
 
-// commitID tells apart the commits of a transactional id. An earlier one can still lack the markers of missing partitions.
+// commitID distinguishes the commits of one transactional id. Several can be unfinished at once, because an earlier commit may
+// still wait to write markers to partitions that the brokers no longer list.
 type commitID struct {
 	transactionalID string
 	decided         int64

@@ -56,13 +56,13 @@ type Commit struct {
 
 // Store gives access to kcoord's groups. Its methods wait until their results are durable.
 type Store interface {
-	// IsActive reports whether the node may store notes.
+	// IsActive reports whether the node may store the mirror's records (see note).
 	IsActive() bool
 	// Groups returns the ids of all stored groups, including those that have only a note. They come in parts, to save memory.
 	Groups() iter.Seq2[[]string, error]
 	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
 	Read(group string) (Group, error)
-	// Note replaces the note of a group; nil deletes it. It fails if kcoord no longer has the name.
+	// Note replaces the mirror's record of a group; nil deletes it. It fails if kcoord no longer owns the group.
 	Note(group string, note []byte) error
 	// Committing returns the commits that still lack markers.
 	Committing() ([]Commit, error)
@@ -131,7 +131,7 @@ type Mirror struct {
 	unswept atomic.Pointer[time.Time]
 	// overflowed is the time of the first change that the full queue has refused since the latest sweep began, or nil.
 	overflowed atomic.Pointer[time.Time]
-	// sweepFailed is when a sweep for unswept changes first failed, or nil.
+	// sweepFailed is when a sweep first failed while changes that are missing from the queue waited for it, or nil.
 	sweepFailed atomic.Pointer[time.Time]
 	// missed is the latest time, in Unix milliseconds, at which the queue may have missed a reset.
 	missed atomic.Int64
@@ -183,8 +183,9 @@ func (m *Mirror) Changed(group string, isUrgent bool) {
 	}
 }
 
-// Await mirrors a group now, after an operator has changed it. It fails if the broker may still have older offsets. If the
-// mirror is off, Await only notes the broker's offsets of an imported group, so that they do not return after a deletion.
+// Await mirrors a group now, after an operator has changed it. It fails if the broker may still have older offsets. If the mirror
+// is off, Await only records which offsets the broker has of an imported group, so that they do not come back after the group is
+// deleted.
 func (m *Mirror) Await(ctx context.Context, group string) error {
 	if !m.store.IsActive() {
 		return nil
@@ -219,13 +220,15 @@ func (m *Mirror) runCommand(ctx context.Context, group string) error {
 	return rounds[slices.IndexFunc(rounds, func(r *round) bool { return r.id == group })].err
 }
 
-// Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off or
-// a move holds the group. Afterwards no request of the mirror can change the group at the broker.
+// Flush makes the broker's offsets of a group equal to kcoord's, and reads them back. It works even if the mirror is off, or if
+// the group's requests are held for a change of its owner. Afterwards no request of the mirror can change the group at the
+// broker.
 func (m *Mirror) Flush(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, flush, false)
 }
 
-// FlushStopped is Flush for a group that had no members at its plan. It needs fewer requests, but may take longer.
+// FlushStopped is like Flush, for a group that had no members when its give-back was planned. It shares requests with concurrent
+// calls, so it needs fewer of them, but may take longer.
 func (m *Mirror) FlushStopped(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, flush, true)
 }
@@ -235,15 +238,16 @@ func (m *Mirror) Check(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, check, true)
 }
 
-// IsLasting reports whether an error of Flush or Check will not end within seconds.
+// IsLasting reports whether an error of Flush or Check will persist for more than a few seconds.
 func IsLasting(err error) bool {
 	_, isLate := errors.AsType[LateWrite](err)
 	_, isLarge := errors.AsType[largeMetadata](err)
 	return isLate || isLarge || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, errUnwrittenMarker)
 }
 
-// Resume ends a bypass: it replaces or deletes the offsets that the broker has now. It fails while the group has members there. If the
-// mirror is off, Resume only allows a later Flush to replace them.
+// Resume mirrors a group again after another client has used it directly at the broker. It replaces or deletes the offsets that
+// the broker has now, and fails while the group has members there. If the mirror is off, Resume only allows a later Flush to
+// replace those offsets.
 func (m *Mirror) Resume(ctx context.Context, group string) error {
 	if !m.store.IsActive() {
 		return nil
@@ -251,8 +255,8 @@ func (m *Mirror) Resume(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, resume, false)
 }
 
-// runNow runs a round in its own batch, so that it waits neither for the markers nor for the brokers of other groups. With
-// mayShare, many such rounds share their reads, as in a give-back of many groups.
+// runNow runs a round in a batch of its own, so that it does not wait for the markers or the brokers of other groups. With
+// mayShare, concurrent rounds share their reads if there are many of them, as when many groups are given back to the broker.
 func (m *Mirror) runNow(ctx context.Context, group string, p purpose, mayShare bool) error {
 	if err := m.queue.await(ctx, group); err != nil {
 		return err

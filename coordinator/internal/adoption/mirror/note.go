@@ -23,7 +23,7 @@ func contains(list []cluster.Offset, o cluster.Offset) bool {
 	return ok && found.Offset == o.Offset
 }
 
-// Label is the label of the note among a group's private records.
+// Label identifies the mirror's record (see note) among a group's private records.
 const Label = "mirror"
 
 // note is the mirror's record of a group. It stores neither leader epochs nor metadata.
@@ -33,7 +33,8 @@ type note struct {
 	sent   []write          // whose result is unknown, the latest last
 	atTake []cluster.Offset // the broker's offsets at the take, while late requests are expected
 
-	// These fields tell a restore that the operator has not chosen a side yet. Each round detects a bypass again.
+	// These fields tell a restore that a client has bypassed kcoord, and that the operator has not yet chosen between kcoord's
+	// offsets and the broker's. Each round detects a bypass again.
 	isBypassed bool
 	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
 
@@ -52,7 +53,8 @@ type write struct {
 	offsets []cluster.Offset
 }
 
-// Taken returns the note for a group that kcoord takes from the broker, with the offsets that the broker has.
+// Taken returns the mirror's encoded record for a group that kcoord takes over from the broker. The argument offsets lists the
+// offsets that the broker has.
 func Taken(offsets []cluster.Offset, now time.Time) []byte {
 	copies := slices.SortedFunc(slices.Values(offsets), cluster.ByPartition)
 	return note{copies: copies, atTake: copies, taken: now.UnixMilli()}.encode()
@@ -64,7 +66,7 @@ func (n note) covers(o cluster.Offset) bool {
 		slices.ContainsFunc(n.sent, func(w write) bool { return contains(w.offsets, o) })
 }
 
-// lastInSync returns the latest time at which the broker is known to have had no foreign offset, or 0.
+// lastInSync returns the latest time at which the mirror knew all of the group's offsets at the broker, or 0.
 func (n note) lastInSync() int64 { return max(n.written, n.refreshed, n.taken) }
 
 // forgetOldWrites drops the requests that can no longer arrive.
@@ -85,12 +87,13 @@ func (n note) mayOvertake(offsets []cluster.Offset) bool {
 	return n.unanswered != 0 && slices.ContainsFunc(n.sent, func(w write) bool { return slices.ContainsFunc(w.offsets, isAhead) })
 }
 
-// isBlank reports whether the mirror has neither written nor adopted anything at the broker.
+// isBlank reports whether the mirror has not yet written anything at the broker, or accepted any offset there as its own copy.
 func (n note) isBlank() bool {
 	return len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 && n.unanswered == 0
 }
 
-// encode returns nil if the broker cannot have the group. Later releases may append fields.
+// encode serializes the note. It returns nil if the note is blank and records no bypass, because the broker then cannot have the
+// group. Later releases may append fields.
 func (n note) encode() []byte {
 	if n.isBlank() && !n.isBypassed {
 		return nil
@@ -126,7 +129,7 @@ func appendOffsets(b []byte, offsets []cluster.Offset) []byte {
 	return b
 }
 
-// decodeNote returns an empty note for damaged bytes. Then the broker's offsets count as foreign.
+// decodeNote returns an empty note for damaged bytes. The mirror then treats the broker's offsets as another client's.
 func decodeNote(b []byte) note {
 	r := &varint.Reader{Rest: b}
 	n := note{taken: r.Int(), refreshed: r.Int(), deleted: r.Int()}

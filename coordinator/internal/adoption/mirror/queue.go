@@ -86,7 +86,7 @@ func (q *queue) isFull(isUrgent bool) bool {
 	return len(q.entries) >= maxEntries
 }
 
-// begin starts a round, unless the group has one.
+// begin starts a round for a group, unless one is already running.
 //
 // REQUIRES: mu held.
 func (q *queue) begin(group string) bool {
@@ -134,14 +134,14 @@ func (q *queue) take(l *list, most int) (groups []string) {
 			kept++
 		}
 	}
-	// The kept entries move, because the rest of the list may be long.
+	// Shift the kept entries instead of the rest of the list, which may be long.
 	copy(all[seen-kept:], all[:kept])
 	clear(all[:seen-kept])
 	l.entries = all[seen-kept:]
 	return groups
 }
 
-// takeQuiet starts the rounds of those groups that do not wait for one.
+// takeQuiet starts a round for each of the groups that is not already in the queue, and returns those groups.
 func (q *queue) takeQuiet(groups []string) (quiet []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -153,7 +153,7 @@ func (q *queue) takeQuiet(groups []string) (quiet []string) {
 	return quiet
 }
 
-// await starts a group's round after the running one.
+// await waits until a group's running round has ended, if it has one, and then starts the next.
 func (q *queue) await(ctx context.Context, group string) error {
 	for {
 		q.mu.Lock()
@@ -252,7 +252,8 @@ func (q *queue) failingFor(group string) time.Duration {
 	return q.entries[group].failingFor(time.Now())
 }
 
-// failingFor returns 0 if the retry is long overdue, because the cause may have ended. The entry may be nil.
+// failingFor returns how long the entry's rounds have kept failing. It returns 0 if the retry is long overdue, because the cause
+// may have ended. The entry may be nil.
 func (e *entry) failingFor(now time.Time) time.Duration {
 	if e == nil || e.backoff == 0 || now.Sub(e.due) > maxDeniedBackoff {
 		return 0

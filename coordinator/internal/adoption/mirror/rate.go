@@ -18,7 +18,7 @@ type pacer struct {
 	next time.Time // when all batches so far are paid
 }
 
-// pay returns when the caller's next batch may begin.
+// pay charges a finished batch against the rate, and returns the time at which the caller's next batch may begin.
 func (p *pacer) pay(o outcome, rate int) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,10 +47,11 @@ func (o outcome) isSlow(rate int) bool {
 	return time.Since(o.began)+o.throttle >= max(slowBatch, o.timeAt(rate))
 }
 
-// batchSize returns the groups in a batch: fewer at a very low rate, and more at a high one.
+// batchSize returns the number of groups in a batch: fewer at a very low rate, and more at a high one.
 func batchSize(rate int) int { return max(min(rate, normalBatch), min(rate/10, maxBatch), 1) }
 
-// requestsInFlight returns the limit for a batch at one broker. Only commands and a high rate get many connections.
+// requestsInFlight returns how many requests a batch may have in flight at one broker. A batch gets many connections only for a
+// command or at a high rate.
 func requestsInFlight(groups int, p purpose) int {
 	const fewest, groupsPerConnection = 8, 8
 	if p == command {

@@ -7,8 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// Unnoted returns the offsets at the broker that differ from those of a restored group, and that are later than its note.
-// The note may be nil.
+// Unnoted returns the broker's offsets that differ from those of a restored group, and that were committed after the backup of
+// the mirror's record. The argument encoded is that record, and may be nil.
 func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Offset) {
 	n := decodeNote(encoded)
 	isLater := func(o cluster.Offset) bool { return !n.covers(o) && !contains(own, o) }
@@ -24,30 +24,34 @@ func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Of
 	return later
 }
 
-// WasBypassed reports whether the latest round before a backup has found a bypass. The note may be nil.
+// WasBypassed reports whether the mirror's last round before a backup found that a client bypasses kcoord. The argument encoded
+// is the mirror's record of the group, and may be nil.
 func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
 
-// WrittenBefore returns the time just after the mirror's latest acknowledged commit. The note may be nil.
+// WrittenBefore returns the time just after the mirror's latest acknowledged commit. The argument encoded is the mirror's record
+// of the group, and may be nil.
 func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(encoded).written + 1) }
 
-// sameWrite is by how much the broker's time of a commit may differ from the time in the note.
+// sameWrite is the largest difference between the broker's time of a commit and the time that the mirror recorded, at which both
+// still count as the same write.
 const sameWrite = 2 * time.Second
 
-// MayBeNoted reports whether a commit at the broker has the time of one of the note's latest writes, or the note has no such
-// time. Otherwise it is another commit, or the clocks differ.
+// MayBeNoted reports whether a commit at the broker may be one of the latest writes in the mirror's record. That is so if their
+// times match, or if the record has no such time. A false result means that it is a different commit, or that the clocks differ.
 func MayBeNoted(encoded []byte, committed time.Time) bool {
 	n := decodeNote(encoded)
 	matches := func(at int64) bool { return committed.Sub(time.UnixMilli(at)).Abs() <= sameWrite }
 	return n.written == 0 || matches(n.written) || slices.ContainsFunc(n.sent, func(w write) bool { return matches(w.at) })
 }
 
-// SinceBypass returns the offsets at the broker that have changed since that round.
+// SinceBypass returns the offsets at the broker that have changed since the mirror recorded a bypass.
 func SinceBypass(encoded []byte, atBroker []cluster.Offset) []cluster.Offset {
 	n := decodeNote(encoded)
 	return slices.DeleteFunc(slices.Clone(atBroker), func(o cluster.Offset) bool { return contains(n.atBypass, o) })
 }
 
-// Covering returns a note that lets the mirror replace the offsets at the broker. The given note may be nil.
+// Covering returns an updated record of the mirror that allows it to replace the offsets at the broker. The argument encoded is
+// the current record, and may be nil.
 func Covering(encoded []byte, own, atBroker []cluster.Offset) []byte {
 	n := decodeNote(encoded)
 	var copies, left []cluster.Offset

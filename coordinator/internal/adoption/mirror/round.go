@@ -106,7 +106,7 @@ func (r *round) finish(ctx context.Context) {
 		r.note.isBypassed, r.note.atBypass = true, r.atBroker
 		_ = r.save() // the next round tries again
 	}
-	// After a bypass, the name of a deleted group belongs to the client at the broker.
+	// If kcoord has deleted the group and another client uses it at the broker, the group id belongs to that client.
 	if errors.Is(r.err, ErrBypassed) && !r.Exists && (r.purpose == check || r.purpose == flush) {
 		r.note.forgetOldWrites(time.Now())
 		r.err = r.lateWrite(time.Now())
@@ -131,8 +131,8 @@ func (r *round) finish(ctx context.Context) {
 	}
 }
 
-// isJustTaken reports whether late requests can explain the bypass. A late commit may be ahead of kcoord's offset until
-// its client has repeated it.
+// isJustTaken reports whether kcoord took the group over so recently that late requests to the broker can explain an apparent
+// bypass. A late commit may be ahead of kcoord's offset until its client has repeated it.
 func (r *round) isJustTaken() bool {
 	since := time.Since(time.UnixMilli(r.note.taken)).Abs()
 	if o, ok := r.foreign(); ok {
@@ -215,7 +215,7 @@ func (r *round) mirror(ctx context.Context) error {
 	return err
 }
 
-// adopt puts the broker's offsets into the note. None of them is foreign.
+// adopt records the broker's offsets in the group's note. The caller must have checked that none of them is another client's.
 func (r *round) adopt(now time.Time) {
 	copies, left := make([]cluster.Offset, 0, len(r.atBroker)), []cluster.Offset(nil)
 	mustBeEqual := !r.Exists || r.purpose >= flush
@@ -238,12 +238,13 @@ func (r *round) adopt(now time.Time) {
 	r.note.forgetOldWrites(now)
 }
 
-// write is the only method that changes the group at the broker. It notes its requests durably before it sends them.
+// write is the only method that changes the group at the broker. It records its requests durably before it sends them.
 func (r *round) write(ctx context.Context, now time.Time) error {
 	steps, before := r.visits(), r.note
 	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
 	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)).Abs() > min(r.broker.retention/4, 24*time.Hour)
-	// A reset may lead back to the copied offset. A restore can only notice it by the newer commit time.
+	// A reset may lead back to the offset that the broker already has. Write it anyway, because a restore can only notice such a
+	// reset by the newer commit time.
 	mayHaveReset := r.hasReset || max(r.note.written, r.note.refreshed) < min(r.Committed.UnixMilli(), r.m.missed.Load())
 	changed := make([]cluster.Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
@@ -288,8 +289,8 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	return cmp.Or(first, r.save())
 }
 
-// writeOffsets commits offsets at the broker. The mirror's note must already list them as sent. The argument earlier has
-// the other commits that the note lists.
+// writeOffsets commits offsets at the broker. The mirror's record of the group must already list them as sent. The argument
+// earlier contains the other commits that this record lists as sent.
 func (r *round) writeOffsets(ctx context.Context, offsets []cluster.Offset, earlier []write, now time.Time) error {
 	written, err := r.commit(ctx, offsets)
 	if isAnswer(err) {

@@ -2,8 +2,8 @@ package mirror
 
 import "time"
 
-// Unanswered adds to a group's note that a take's request to the broker got no response. A flush then treats it like a
-// write of the mirror that may still arrive.
+// Unanswered updates the mirror's record of a group after a request to the broker got no response while kcoord took the group
+// over. A flush then treats that request like a write of the mirror that may still arrive.
 func Unanswered(encoded []byte, now time.Time) []byte {
 	n := decodeNote(encoded)
 	n.unanswered = now.UnixMilli()

@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// maxGateWait exceeds the time for which a take holds requests. Work that lasts longer waits for a broker, and must not stop the others.
+// maxGateWait limits the wait at the gate. It exceeds the time for which the take of a group holds requests. Work that lasts
+// longer is waiting for a broker, and must not block other work.
 const maxGateWait = maxCopy + time.Second
 
-// gate keeps the batches of idle groups apart from the moves of groups in use, whose requests would wait for them.
-// Any number of one kind may run at once.
+// gate keeps two kinds of work from running at the same time: moving batches of idle groups, and moving groups in use. Otherwise
+// the requests of a group in use would wait for the batches. Any amount of work of one kind may run at once.
 type gate struct {
 	entry   chan struct{} // a lock for the other fields
 	areIdle bool

@@ -14,7 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// brokers returns the client for a request about a group. Groups share their reads once these would queue for a connection.
+// brokers returns the client for a request about a group. When so many groups are being moved that their reads would queue for a
+// connection, it returns a client that shares reads among them.
 func (m *Groups) brokers() *cluster.Client {
 	if m.atWork.Load() > cluster.FewCallers {
 		return m.Owners.Cluster.Shared()
@@ -62,8 +63,8 @@ func (m *Groups) lookUp(ctx context.Context, id string, q cluster.Query) (cluste
 	return p, nil
 }
 
-// checkComplete fails if the broker serves an offset that a group's records lack. The broker leaves out the topics that
-// kcoord's account may not describe.
+// checkComplete fails if the broker serves an offset that is missing from the records that kcoord has read for the group. The
+// broker's answer omits the topics that kcoord's account may not describe.
 func (m *Groups) checkComplete(ctx context.Context, records *state.Group) error {
 	id := records.ID()
 	offsets, err := cluster.FetchGroup(ctx, m.coordinatorOf(id), id, cluster.IgnorePending)

@@ -25,8 +25,9 @@ var errNotAtBroker = errors.New("the broker does not have this group")
 // errNoOffsetsTopic is the error of a new cluster, and of the broker of kcoord dev.
 var errNoOffsetsTopic = errors.New("the broker lists no topic __consumer_offsets, so kcoord cannot read any group from it")
 
-// check returns the obstacle to a take, before any request waits. Transactions that began before the offset older count as
-// obstacles. Newer ones probably end in a moment. The report's Detail is a note for the plan's text.
+// check returns the reason why kcoord cannot take a group over, or nil. It runs before any request is held. An open transaction
+// is such a reason if it began before the log offset older; newer ones probably end in a moment. The report's Detail is a remark
+// to add to the plan.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {
 	rep := Report{Name: id}
 	if t.CheckOffsetsReplicas != nil {
@@ -91,7 +92,7 @@ func (m *Groups) records(ctx context.Context, s *source, id string, described cl
 	return empty, m.checkComplete(ctx, empty)
 }
 
-// checkRecords returns the group as kcoord would store it, and the obstacle to that.
+// checkRecords returns the group as kcoord would store it, and an error if something prevents kcoord from storing it.
 func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, askers map[string]time.Time) (group.Taken, error) {
 	taken, err := askGroup[group.Taken](m, group.Take{Group: records.ID(), Records: records, DryRun: true})
 	if err != nil || taken.Obstacle != "" {
@@ -149,8 +150,8 @@ func (m *Groups) checkVersion(written *state.Classic) error {
 	return nil
 }
 
-// checkProducers fails if one of the producers has a transactional id of the broker. Its transactions could not commit to
-// a group of kcoord.
+// checkProducers fails if the broker coordinates the transactional id of one of the producers. That producer's transactions could
+// not commit offsets to a group that kcoord owns.
 func (m *Groups) checkProducers(ctx context.Context, producers []int64) error {
 	if len(producers) > 0 {
 		if err := m.probes.Acquire(ctx, 1); err != nil {

@@ -24,7 +24,8 @@ import (
 
 const (
 	giveBacksAtOnce = 64
-	// stoppedAtOnce lets more groups share each request and sync. Each move then takes longer, but no client waits for it.
+	// stoppedAtOnce is how many groups without clients are given back at once. It is high, so that more groups share each request
+	// and sync. Each give-back then takes longer, but no client waits for it.
 	stoppedAtOnce = 256
 	// maxDrain is longer than the default session timeout, so a dead member does not prevent a give-back.
 	maxDrain = time.Minute
@@ -119,7 +120,7 @@ func (m *Groups) eachStopped(ctx context.Context, ids []string, work func(contex
 	return others, err
 }
 
-// GiveBackSoon gives a group back in the background, unless it already does.
+// GiveBackSoon gives a group back to the broker in the background, unless that is already in progress.
 func (m *Groups) GiveBackSoon(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -142,7 +143,8 @@ func (m *Groups) GiveBackSoon(id string) {
 	}()
 }
 
-// GiveBackEmpty gives a group back unless it has members, and reports whether the broker may have it afterwards.
+// GiveBackEmpty gives a group back to the broker unless it has members. It reports whether the broker may serve the group
+// afterwards.
 func (m *Groups) GiveBackEmpty(ctx context.Context, id, newType string) (isAtBroker bool, err error) {
 	if err := m.Owners.Check(); err != nil {
 		return false, err
@@ -170,7 +172,8 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id, newType string) (isAtBro
 	return err == nil, err
 }
 
-// planGiveBack returns the first phase of a give-back, or its obstacle. The report's Detail is a note for the plan's text.
+// planGiveBack returns the first phase of giving a group back to the broker, or the reason why that is not possible. The report's
+// Detail is a remark to add to the plan.
 func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, groupName(id))
@@ -222,7 +225,8 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	return rep, first, err
 }
 
-// setAsideNote returns a clause for the plan of a group whose hidden offsets end with its give-back.
+// setAsideNote returns a warning for the plan if the group has offsets of topics that seem deleted. kcoord keeps those offsets
+// hidden, and they are lost when the group is given back to the broker.
 func setAsideNote(status ownership.Status) string {
 	for label := range status.Records {
 		if strings.HasPrefix(label, setaside.LabelPrefix) {
@@ -232,7 +236,8 @@ func setAsideNote(status ownership.Status) string {
 	return ""
 }
 
-// prepareGiveBack stores whether the group will be guarded. That precedes the move, so that no crash can leave the group unguarded.
+// prepareGiveBack stores whether kcoord will keep checking the group's transactional commits once the broker owns it. It runs
+// before the owner changes, so that no crash can leave the group without that check.
 func (m *Groups) prepareGiveBack(ctx context.Context, id string, isGuarded bool) error {
 	if err := m.flushEarly(ctx, id); err != nil {
 		return err
@@ -254,8 +259,8 @@ func (m *Groups) flushEarly(ctx context.Context, id string) error {
 	return retryMirror(ctx, id, m.Mirror.Flush)
 }
 
-// drain is the phase that waits until the group has neither members nor pending offsets. The group's machine makes the
-// members leave, because it sees the logged move.
+// drain is the phase that waits until the group has neither members nor pending offsets. The group's state machine makes the
+// members leave, because it sees the give-back in the log.
 func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
 	if move.IsRetried { // the members could not leave meanwhile, for example because of a blocked disk
 		move.Began = time.Now()

@@ -9,14 +9,15 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// A streams group cannot move. So a take only turns its member check on, and an operator's give-back turns it off. Package ownership
-// says more about such guarded groups.
+// A streams group always stays at the broker. So a take only turns on kcoord's member check for its transactional commits, and an
+// operator's give-back turns that check off. A group with this check is called guarded: see package ownership.
 
 // errOnlyGuard is the result of a plan that changes only whether a group is guarded.
 var errOnlyGuard = errors.New("the group stays at the broker")
 
-// planGuard returns errOnlyGuard, or why the take of a streams group changes nothing. Its members always name themselves, so only
-// another client's commit is an obstacle.
+// planGuard plans the take of a streams group. It returns errOnlyGuard if the take can turn the member check on, and otherwise
+// the reason why it changes nothing. Streams members always send their member id with a commit, so only another client's commit
+// can be an obstacle.
 func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) error {
 	switch {
 	case seen.IsGuarded:
@@ -30,7 +31,8 @@ func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) 
 	return errOnlyGuard
 }
 
-// checkCured fails if a take would drop the way back of a guarded group. It also works during the take, when no group counts as guarded.
+// checkCured fails if kcoord has refused transactional commits of a broker's group, and taking the group over would drop the
+// offsets saved from before those refusals. It also works during the take, when the group does not count as guarded.
 func (m *Groups) checkCured(id string, status ownership.Status) error {
 	if len(membercheck.Decode(status.Records[ownership.Guard]).WithoutEnded(m.TopicIDs).Topics) > 0 {
 		return fmt.Errorf("%s: stop the refused producer first, and then run `%s`", refusedRisk, membercheck.CureCommand(id))
@@ -38,7 +40,8 @@ func (m *Groups) checkCured(id string, status ownership.Status) error {
 	return nil
 }
 
-// changeGuard plans or makes the change, and reports it. The report's Detail is a note for the plan's text.
+// changeGuard turns a group's member check on or off, or only plans that, and reports the result. The report's Detail is a remark
+// to add to the plan.
 func (m *Groups) changeGuard(rep Report, isOn, dryRun bool, r *reporter) {
 	effect := "kcoord no longer checks that its transactional commits name a member"
 	if isOn {

@@ -26,8 +26,8 @@ const (
 	migration       = "group.consumer.migration.policy"
 )
 
-// checkLimits fails if the broker would refuse some members after a give-back, which ends most clients. If the broker does
-// not show its settings, it returns a note for the plan instead.
+// checkLimits fails if the broker would refuse some members once it owns the group again. Most clients stop after such a refusal.
+// If the broker does not show its settings, checkLimits returns a remark for the plan instead.
 func (m *Groups) checkLimits(ctx context.Context, id string, d group.Drained) (note string, _ error) {
 	if d.Needs == nil {
 		return "", nil

@@ -88,14 +88,15 @@ func NewGroups(o GroupOptions) *Groups {
 	}
 }
 
-// actor returns the operator behind a group's move. That is unknown after a restart or a failover.
+// actor returns the operator who started a group's move. The operator is unknown after a restart or a failover.
 func (m *Groups) actor(id string) history.Actor {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.actors[id]
 }
 
-// setActor notes the operator behind a move, until the result is called. The first of two operators counts.
+// setActor records the operator who started a group's move, until unset is called. If two operators move the same group, the
+// first one counts.
 func (m *Groups) setActor(id string, by history.Actor) (unset func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -132,7 +133,8 @@ func (m *Groups) Step(ctx context.Context, id string, move ownership.Move) (owne
 	return move, fmt.Errorf("this release does not know the phase %q: upgrade kcoord", move.Phase)
 }
 
-// awaitWatcher calls a method of the watcher. A move goes on without it, and the history then relies on the clocks.
+// awaitWatcher calls a method of the watcher, and waits for a limited time. If the watcher is late, the move continues anyway,
+// and the history then relies on timestamps.
 func awaitWatcher(ctx context.Context, method func(context.Context, string) error, id string, patience time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -152,7 +154,8 @@ const wasEarly = "early"
 
 var errRepeat = errors.New("the move was undone, and may succeed later")
 
-// move runs a move and reports it. It reports no result if it returns an error. That may be errRepeat if mayRepeat is true.
+// move runs a change of owner, and reports its result. If it returns an error, it reports no result. The error may be errRepeat
+// if mayRepeat is true.
 func (m *Groups) move(ctx context.Context, rep Report, first ownership.Move, mayRepeat bool, r *reporter) error {
 	if err := ctx.Err(); err != nil {
 		return err

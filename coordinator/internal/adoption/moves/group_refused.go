@@ -7,10 +7,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// The broker accepts commits without a member. So a give-back lifts kcoord's refusals, and kcoord cannot guard the next commit.
+// The broker accepts commits without a member. So after a group is given back, the commits that kcoord refused would succeed, and
+// kcoord cannot check the next one.
 const refusedRisk = "kcoord has refused its transactional commits, and the move drops the way back to their input"
 
-// checkRefused fails if a group needs a cure. For a forced give-back, the result is a note for the plan instead, unless the group is held.
+// checkRefused fails if kcoord has refused transactional commits of a group, and the operator has not yet run kcoord groups cure.
+// With force, it returns a warning for the plan instead, unless kcoord withholds the group's offsets from its consumers.
 func (m *Groups) checkRefused(id string, status ownership.Status, force bool) (note string, _ error) {
 	switch refused := membercheck.Decode(membercheck.Stored(status)).WithoutEnded(m.TopicIDs); {
 	case len(refused.Topics) == 0:
@@ -23,10 +25,11 @@ func (m *Groups) checkRefused(id string, status ownership.Status, force bool) (n
 	return "", cureFirst(id)
 }
 
-// allRefusals is the Move.Accepted of a forced give-back whose plan has named the risk.
+// allRefusals is the value of Move.Accepted for a forced give-back whose plan has warned of the group's refused commits.
 const allRefusals = "all refusals"
 
-// checkRefusedSince fails for a refusal that the plan of a give-back has not accepted.
+// checkRefusedSince repeats checkRefused during a give-back. It fails if kcoord has refused a commit of the group, and the plan
+// has not accepted that risk.
 func (m *Groups) checkRefusedSince(id string, status ownership.Status, move ownership.Move) error {
 	_, err := m.checkRefused(id, status, move.Accepted == allRefusals)
 	return err

@@ -18,8 +18,8 @@ import (
 // topicsPerProbe limits the size of a test request.
 const topicsPerProbe = 500
 
-// topicsOf returns the sorted topics for which a group has offsets, or may commit some. The subscriptions of a consumer
-// group include the broker's matches of its regular expressions, so also the topics that kcoord cannot see.
+// topicsOf returns the sorted topics for which a group has offsets, or may commit some. For a consumer group, they include the
+// topics that the broker has matched to its regular expressions, even those that kcoord cannot see.
 func topicsOf(records *state.Group, taken group.Taken) []string {
 	topics := map[string]bool{}
 	records.EachPartition(func(topic string, _ int32) { topics[topic] = true })
@@ -62,7 +62,8 @@ func (m *Groups) checkTopicRights(ctx context.Context, id string, topics []strin
 	return nil
 }
 
-// optionalRights returns the end of a group's plan. It names the missing rights without which the group still runs.
+// optionalRights returns text to append to a group's plan. It lists the rights that kcoord's account lacks, but that the group
+// can run without.
 func (m *Groups) optionalRights(ctx context.Context, rep Report, described cluster.Presence) (notes string) {
 	denied := kerr.GroupAuthorizationFailed.Code
 	if !described.Allows(kmsg.ACLOperationDelete) {

@@ -32,8 +32,8 @@ type source struct {
 
 	access *semaphore.Weighted // a lock for the remaining fields; a writer takes all of it
 	groups *state.Groups
-	// writers has an entry for each wanted group. It contains the producer of each partition's latest offset, if that
-	// came in a transaction.
+	// writers has an entry for each wanted group. The entry maps a partition to the producer that committed its latest offset, if
+	// that commit was transactional.
 	writers map[string]map[state.TopicPartition]int64
 }
 

@@ -31,9 +31,9 @@ const (
 	patience = 20 * time.Second
 	// idleAfter is the time without requests after which a group counts as idle.
 	idleAfter = time.Minute
-	// While requests wait, a take waits maxPending for transactions, and maxCopy for the broker.
+	// While a take holds a group's requests, it waits up to maxPending for transactions, and up to maxCopy for the broker.
 	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
-	// A move waits maxFirstRead for the watcher before it begins, and maxWatch while requests wait.
+	// A move waits for the watcher up to maxFirstRead before it begins, and up to maxWatch while it holds the group's requests.
 	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
 	// maxAttempts limits how often one command makes the requests of a group wait. An attempt fails if it begins while a
 	// TxnOffsetCommit is in flight: the producer gets no response, so its offsets stay pending.
@@ -169,8 +169,9 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 	return ctx.Err()
 }
 
-// batches yields the groups that move together, and whether they are idle. A batch needs far less work for each group, but
-// holds its requests for longer. So a group in use moves alone, and so does a second attempt. A dry run holds no requests.
+// batches yields the groups that move together, and whether they are idle. A batch needs far less work for each group, but holds
+// its requests for longer. So a group moves alone if it is in use, or if an earlier attempt has failed. A dry run batches all
+// groups, because it holds no requests.
 func (t *taking) batches(ctx context.Context, all []*candidate) iter.Seq2[[]*candidate, bool] {
 	return func(yield func([]*candidate, bool) bool) {
 		var idle, used []*candidate
@@ -201,7 +202,7 @@ func (t *taking) isUsed(ctx context.Context, id string) bool {
 	return err != nil || time.Since(status.Passed) < idleAfter
 }
 
-// runBatch checks groups, and then takes those without an obstacle. Only the takes change the source.
+// runBatch checks groups, and then takes over those that have passed. The checks only read t.source; only the takes change it.
 func (t *taking) runBatch(ctx context.Context, batch []*candidate, areIdle bool, r round) error {
 	defer t.gate.begin(areIdle)()
 	t.hasBatch.Store(len(batch) > 1)
@@ -243,7 +244,8 @@ func (t *taking) decide(ctx context.Context, c *candidate, r round) error {
 	return nil
 }
 
-// take lends the source to the phase copy. After an error, that phase may still use it.
+// take moves one group to kcoord, and lets the move's copy phase use t.source. If take returns an error, that phase may still be
+// using it.
 func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 	m := t.Groups
 	m.mu.Lock()
@@ -264,7 +266,8 @@ func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
 }
 
-// copy is the phase that stores the group. It is undone instead of repeated, because requests wait.
+// copy is the phase that stores the group. If it fails, it is undone instead of repeated, because the group's requests are
+// waiting.
 func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) ownership.Move {
 	m.mu.Lock()
 	t := m.takes[id]
@@ -371,8 +374,9 @@ func (m *Groups) release(ctx context.Context, id string, move ownership.Move) (o
 	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord}, nil
 }
 
-// expectLateLeave makes a give-back wait for a LeaveGroup that may still arrive. The broker cannot fence it, and a member of
-// a consumer group joins with the same id again. It would lose its partitions without knowing.
+// expectLateLeave makes a later give-back wait for a LeaveGroup of kcoord that may still reach the broker. The broker cannot
+// fence that request, and a member of a consumer group rejoins with the same id. The late request would take away that member's
+// partitions without its knowledge.
 func (m *Groups) expectLateLeave(ctx context.Context, id string) error {
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	if err != nil {

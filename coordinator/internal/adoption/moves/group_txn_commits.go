@@ -8,9 +8,10 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// checkTxnCommits fails if kcoord may refuse the transactional commits of a group, which ends some clients. The broker's
-// log does not show whether a commit named a member. Only the requests do, and kcoord forgets them in a restart or a
-// failover. The group must then commit again first. For a forced take, the result is a note for the plan instead.
+// checkTxnCommits fails if kcoord might refuse the transactional commits of a group after taking it over. Some clients stop after
+// such a refusal. Only the requests show whether a commit carried a member id; the broker's log does not. kcoord forgets the
+// requests in a restart or a failover, so the group must then commit again before it can be taken. With force, checkTxnCommits
+// returns a warning for the plan instead of an error.
 func (t *taking) checkTxnCommits(id string, taken group.Taken, seen ownership.TxnCommits) (note string, _ error) {
 	var risk, remedy string
 	mayPass := false

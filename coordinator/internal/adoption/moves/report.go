@@ -16,7 +16,8 @@ type Report struct {
 	Detail string
 	State  string        // at the old owner; "" if it is not known
 	Held   time.Duration // how long requests have waited for a finished move
-	// Cancels means that the name already has the requested owner, and that the command cancels its waiting move.
+	// Cancels means that the group or transactional id already has the requested owner, and that the command cancels its pending
+	// move to the other owner.
 	Cancels bool
 
 	// The following fields are only set for groups.
@@ -25,11 +26,11 @@ type Report struct {
 	Offsets int
 	// Stays means that the group stays at the broker, and that the command at most turns its member check on or off.
 	Stays bool
-	// HasChangedGuard means that the command has done so.
+	// HasChangedGuard means that the command has turned the group's member check on or off.
 	HasChangedGuard bool
 }
 
-// Status says how far a move is. All but Running end the reports about a name.
+// Status says how far a move has come. Any status other than Running marks the last report about a group or transactional id.
 type Status string
 
 const (
@@ -41,7 +42,7 @@ const (
 	Refused   Status = "refused"   // the name stays with its owner
 )
 
-// errUnchanged means that a group already has the owner that it shall get.
+// errUnchanged means that a group already has the requested owner.
 var errUnchanged = errors.New("the group already has this owner")
 
 // reporter passes on the reports of one call. Its methods are safe for concurrent use.

@@ -111,7 +111,7 @@ func (m *Txns) initAtBroker(ctx context.Context, id string, as txn.Producer, tim
 	}
 }
 
-// sendInit sends a request once. The log has a note about it until it is answered.
+// sendInit sends an InitProducerId once. kcoord's log lists the request as in flight until the broker answers.
 func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
 	current, earlier, err := m.lateInit(ctx, id)
 	if err != nil {
@@ -153,8 +153,8 @@ func (m *Txns) initSentAt(id string) time.Time {
 	return m.Started
 }
 
-// lateInit returns the broker's producer, and the InitProducerId of kcoord that may still arrive. That is zero if there is
-// none.
+// lateInit returns the id's current producer at the broker, and kcoord's InitProducerId that may still arrive there. The result
+// late is zero if there is no such request.
 func (m *Txns) lateInit(ctx context.Context, id string) (current txn.Producer, late txn.SentInit, _ error) {
 	f, err := m.describeAtBroker(ctx, id)
 	if errors.Is(err, errNoTxn) {

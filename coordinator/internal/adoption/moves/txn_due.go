@@ -21,9 +21,9 @@ const (
 
 var errNotDue = errors.New("the move was cancelled, or another producer has started")
 
-// MoveIfDue makes a move that waits. The old owner has just replaced the producer asked with the producer issued.
-// MoveIfDue returns the producer for the response: that of the new owner, or the issued one if the id stays. After an
-// error the client must repeat its request.
+// MoveIfDue changes the owner of a transactional id whose move is pending. Call it when the old owner has just replaced the
+// producer in the request (asked) with a new one (issued). It returns the producer to put into the response: that of the new
+// owner, or issued if the id has not moved. After an error the client must repeat its request.
 func (m *Txns) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
 	if m.failed.allowsAttempt(id, asked == state.NoProducer) {
 		isMoved, err := m.moveDue(id, to, asked, issued)
@@ -37,7 +37,7 @@ func (m *Txns) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Produc
 			return issued, err
 		}
 	}
-	// A copy of the request may have moved the id.
+	// A duplicate of this request may have moved the id already.
 	answer, err := m.Owners.Owner(context.Background(), ownership.Question{Name: txnName(id)})
 	if err == nil && answer.Owner == to {
 		err = ownership.ErrWrongOwner
@@ -67,7 +67,8 @@ func (m *Txns) moveDue(id string, to ownership.Owner, asked, issued txn.Producer
 	return err == nil, err
 }
 
-// checkStillDue runs while the move holds the id. So a command that cancels the move either stops it, or sees it.
+// checkStillDue fails if the move is no longer pending, or if the producer has changed. It runs while the move holds the id's
+// requests. So a command that cancels the move either stops it in time, or sees that it is running.
 func (m *Txns) checkStillDue(id string, to ownership.Owner, d txnData, f txnFacts) error {
 	notes, err := m.note(txn.NoteMove{TransactionalID: id})
 	if err == nil && (notes.WaitsFor != to || f.producer != d.Former.Producer) {
@@ -76,8 +77,8 @@ func (m *Txns) checkStillDue(id string, to ownership.Owner, d txnData, f txnFact
 	return err
 }
 
-// Notes returns the notes of some ids. Without ids, it returns those of all ids that have any. The function send is like
-// Txns.Txn.
+// Notes returns what kcoord has stored about the moves of some transactional ids. If ids is empty, it covers all ids that have
+// such a record. The function send works like Txns.Txn.
 func (m *Txns) Notes(send func(txn.Request) (txn.Response, error), ids ...string) (map[string]txn.MoveNotes, error) {
 	if len(ids) == 0 {
 		err := m.Owners.EachRecord(entity.Txn, func(id, label string) {
@@ -104,8 +105,8 @@ func (m *Txns) Notes(send func(txn.Request) (txn.Response, error), ids ...string
 	return all, nil
 }
 
-// ExpireProducerChanges cancels the moves of ids that have expired, and deletes the records about former producers that are as
-// old as an expired id. After a failure, the next call tries again.
+// ExpireProducerChanges cancels the pending moves of transactional ids that have expired. It also deletes the records about
+// former producers once they have reached the age at which an id expires. After a failure, the next call tries again.
 func (m *Txns) ExpireProducerChanges() {
 	all, _ := m.Notes(m.Txn)
 	m.failed.keep(func(id string) bool { return all[id].WaitsFor != ownership.Nobody })

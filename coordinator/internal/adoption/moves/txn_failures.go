@@ -15,7 +15,7 @@ const (
 	clientRetry = time.Minute
 )
 
-// failure is the latest attempt of a move that still waits.
+// failure describes the latest failed attempt of a move that is still pending.
 type failure struct {
 	at     time.Time
 	reason string
@@ -23,7 +23,7 @@ type failure struct {
 	interrupted time.Time
 }
 
-// failures is soft state. After a restart, the next attempt finds the reason again.
+// failures remembers, in memory only, why pending moves have failed. After a restart, the next attempt finds the reason again.
 type failures struct {
 	mu   sync.Mutex
 	byID map[string]failure

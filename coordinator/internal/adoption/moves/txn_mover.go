@@ -54,7 +54,7 @@ type Txns struct {
 	Space      *diskspace.Disk      // may be nil
 	Started    time.Time            // when the node began to serve
 	Log        zerolog.Logger
-	// UnwrittenMarkers returns the missing partitions that still need markers of an id.
+	// UnwrittenMarkers returns the partitions that still need markers of a transactional id, but that the brokers no longer list.
 	UnwrittenMarkers func(id string) []string
 	// CheckVerification is that of coordinator.Options.
 	CheckVerification func() (isKcoords bool, err error)
@@ -68,13 +68,14 @@ type Txns struct {
 type TxnCommand struct {
 	To     ownership.Owner
 	DryRun bool
-	// Now does not wait for the producer, which then gets an abortable error.
+	// Now moves the id without waiting for a suitable request of its producer. The producer then gets an abortable error.
 	Now bool
 }
 
 func txnName(id string) entity.Name { return entity.Name{Kind: entity.Txn, ID: id} }
 
-// Move moves ids to an owner, and reports each of them. If ctx ends, no further move begins or starts to wait.
+// Move moves transactional ids to an owner, and reports each of them. Once ctx ends, it neither begins nor schedules further
+// moves.
 func (m *Txns) Move(ctx context.Context, ids []string, c TxnCommand, report func(Report)) error {
 	if err := room.CheckReserve(m.Space); err != nil && c.To == ownership.Broker {
 		return err
@@ -184,7 +185,8 @@ func (v *txnMove) run(ctx context.Context) Report {
 	return v.unlessMoved(ctx, v.start(ctx))
 }
 
-// start checks an id of the other owner. Then it plans the move, makes it, or lets it wait.
+// start checks a transactional id that does not have the requested owner yet. Then it plans the move, makes it at once, or leaves
+// it pending.
 func (v *txnMove) start(ctx context.Context) Report {
 	f, err := v.describe(ctx)
 	if err == nil {
@@ -247,7 +249,8 @@ func (v *txnMove) cancelOpposite() (bool, error) {
 	return true, err
 }
 
-// unlessMoved replaces a refusal if a waiting move has been faster.
+// unlessMoved returns r, unless r is a refusal and a pending move has meanwhile given the id the requested owner. Then it reports
+// success instead.
 func (v *txnMove) unlessMoved(ctx context.Context, r Report) Report {
 	if r.Status != Refused {
 		return r

@@ -36,7 +36,8 @@ type txnData struct {
 	Former  txn.Former    `json:"former"`
 	Timeout time.Duration `json:"timeout"`
 	Next    txn.Producer  `json:"next"`
-	// IsDue means that the producer waits for the response that issues Former.Producer.
+	// IsDue means that a producer's request has triggered this pending move. The producer is waiting for the response, which
+	// would have given it Former.Producer.
 	IsDue bool `json:"due,omitempty"`
 }
 
@@ -53,7 +54,8 @@ func lastTxnPhase(owner ownership.Owner, problem error) ownership.Move {
 	return m
 }
 
-// undo ends a move with the old owner. It notes the problem of a waiting move, because MoveIfDue may have returned already.
+// undo ends a move, and leaves the id with its old owner. For a move that a producer's request has triggered, undo records the
+// problem itself, because MoveIfDue may have returned already.
 func (m *Txns) undo(id string, d txnData, owner ownership.Owner, problem error) ownership.Move {
 	if d.IsDue {
 		m.failed.add(id, problem)
@@ -137,9 +139,9 @@ func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData
 	}
 	previous := txn.Producer{ID: f.producer.ID, Epoch: f.producer.Epoch - 1}
 	if f.status == state.Empty {
-		// The previous epoch belongs to a zombie, or to a producer that has lost the response to its InitProducerId. The
-		// broker refuses the first, and repeats its response for the second. Without an answer the take must go on, because
-		// the request is only harmless while kcoord owns the id.
+		// The previous epoch belongs either to a zombie, or to a producer that has lost the response to its InitProducerId.
+		// Repeating that request tells them apart: the broker refuses a zombie, and otherwise repeats its response. If the broker
+		// does not answer, the take must continue, because a late request is only harmless while kcoord owns the id.
 		again, err := m.initAtBroker(ctx, id, previous, f.timeout)
 		if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, errNoAnswer) || err == nil && again != f.producer {
 			return d, nil

@@ -16,7 +16,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// The further statuses of a Retirement.
+// These statuses apply only to a Retirement.
 const (
 	Retired Status = "retired"
 	Skipped Status = "skipped" // the id may have been used since RetireCommand.UnusedSince
@@ -147,7 +147,8 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 	if err := m.abortEmptyTxn(ctx, r.ID, own); err != nil {
 		return own, fmt.Errorf("its producers are fenced, but the broker has not reset its transaction version, so run the command again: %w", err)
 	}
-	// The broker would take an abort of the fenced epoch for a retry of kcoord's, and would tell its sender the current epoch.
+	// Initialize the id once more. Otherwise the broker would mistake an abort with the fenced epoch for a retry of kcoord's
+	// abort, and would tell the fenced producer the current epoch.
 	return m.initAtBroker(ctx, r.ID, state.NoProducer, txn.RetiredTimeout)
 }
 

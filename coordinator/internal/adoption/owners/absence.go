@@ -14,17 +14,18 @@ import (
 )
 
 const (
-	// absentFor is how long the result of a list of all topics is reused. That list can be long, and brokers log each
-	// refusal to show their disks.
+	// absentFor is how long the lookup reuses its conclusion that the brokers lack their internal topic. Checking is costly: the
+	// list of all topics can be long, and brokers log each refusal to show their disks.
 	absentFor = 10 * time.Second
 	// probedPartitions is Kafka's default number of partitions of an internal topic.
 	probedPartitions = 50
 )
 
-// confirmAbsence reports whether the internal topic that Metadata lacks is really missing. A broker with ZooKeeper lists no
-// topics for a while after its start. Its groups would then count as new, and their consumers would get no offsets.
+// confirmAbsence reports whether the internal topic is really missing when a Metadata response omits it. A broker with ZooKeeper
+// lists no topics for a while after its start. Its groups would then count as new, and their consumers would get no offsets.
 //
-// The brokers' disks decide. If those are unknown, the brokers must at least list another topic.
+// confirmAbsence looks for the topic on the brokers' disks. If the brokers do not show their disks, it believes the response only
+// if they list some other topic.
 func (l *lookup) confirmAbsence(ctx context.Context, live []int32) (bool, error) {
 	if time.Now().Before(l.absentUntil) {
 		return true, nil

@@ -20,8 +20,9 @@ import (
 const (
 	firstBackoff = 20 * time.Millisecond
 	maxBackoff   = time.Second
-	// A restore can log a move for a great many names. The driver works on restoredAtOnce of them, and on those in use. A
-	// restored name whose phase fails makes room for another one, unless at most maxFailing moves are running.
+	// A restore can log a move for a great many groups and transactional ids. The driver works on restoredAtOnce of them at a
+	// time, and also on those that clients ask for. If such a move fails while more than maxFailing moves are running, it gives
+	// up its slot to another one.
 	restoredAtOnce, maxFailing = 64, 32
 )
 
@@ -56,7 +57,8 @@ type run struct {
 // must not block, and may be called after Move has returned.
 type Progress func(m ownership.Move, err error)
 
-// nextPhase returns a channel that is closed when the move of a name has logged a phase. A few names share a channel.
+// nextPhase returns a channel that is closed when the move of a group or transactional id logs its next phase. Several of them
+// may share a channel.
 func (d *driver) nextPhase(name entity.Name) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -77,7 +79,8 @@ func (d *driver) count() int {
 	return len(d.running)
 }
 
-// Prefer starts the logged move of a name at once if it still waits for its turn. Call it when the move holds a request.
+// Prefer starts the logged move of a group or transactional id at once, if that move is still queued. Call it when a client's
+// request waits for the move.
 func (w *Owners) Prefer(name entity.Name) {
 	if w.driver.hasBacklog.Load() {
 		name.ID = strings.Clone(name.ID)
@@ -123,7 +126,8 @@ func (w *Owners) resumeAll() (hasMoves bool, err error) {
 	return hasMoves, err
 }
 
-// resume drives the logged moves of some names. Each restored name takes a slot.
+// resume runs the logged moves of some groups or transactional ids. Each move occupies a slot until it has left the phase
+// Restored.
 func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 	for _, name := range names {
 		select {
@@ -145,10 +149,11 @@ func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 	}
 }
 
-// Move logs the first phase of a move, and waits for its end. The result has the phase Done. Its field Serves is the new
-// owner, which differs from To if the move was undone. The move goes on if ctx ends first. progress may be nil.
+// Move logs the first phase of a change of owner, and waits until the move ends. The result has the phase Done. Its field Serves
+// is the final owner, which differs from To if the move was undone. The move goes on if ctx ends first. progress may be nil.
 //
-// A move to kcoord fails with ownership.ErrWrongOwner if kcoord has the name, and a move to the broker if it does not.
+// Move fails with ownership.ErrWrongOwner if kcoord already has a group or transactional id that is to move to kcoord, or lacks
+// one that is to move to the broker.
 func (w *Owners) Move(ctx context.Context, name entity.Name, first ownership.Move, progress Progress) (ownership.Move, error) {
 	if err := w.Check(); err != nil {
 		return first, err
@@ -225,8 +230,8 @@ func (d *driver) mover(kind entity.Kind) ownership.Mover {
 	return d.moves.Groups
 }
 
-// drive runs the phases of a move. If a phase cannot be logged, it is unknown whether it was. Then drive ends, and is
-// launched again with the phase that the log has.
+// drive runs the phases of a move. If logging a phase fails, the phase may or may not be in the log. So drive returns, and is
+// launched again later with the phase that the log has.
 func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
 	if first != nil {
 		m = *first

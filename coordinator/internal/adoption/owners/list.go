@@ -12,8 +12,8 @@ import (
 // listTimeout limits a question to all brokers, because a client waits.
 const listTimeout = 500 * time.Millisecond
 
-// list returns the names that brokers without the internal topic list. Kafka has none then, so errors do not count. Other
-// implementations of its protocol keep their names elsewhere.
+// list asks all brokers for their groups or transactional ids. It is for brokers without the internal topic: Kafka has none in
+// that case, so list ignores errors, but other implementations of the protocol store them elsewhere.
 func list(ctx context.Context, s cluster.Sender, kind entity.Kind, live []int32) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

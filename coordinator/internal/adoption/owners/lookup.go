@@ -23,10 +23,11 @@ const (
 	lookupTimeout = maxHold - 500*time.Millisecond
 	// unreachableTimeout is the shorter limit for a broker that refuses or closes connections.
 	unreachableTimeout = 2 * time.Second
-	// failFast is how long a failure is repeated without asking again. Otherwise a request with many names would wait
-	// for lookupTimeout with each of them.
+	// failFast is how long lookups return the latest failure without asking the brokers again. Otherwise a request with many
+	// groups or transactional ids would wait lookupTimeout for each of them.
 	failFast = 500 * time.Millisecond
-	// maxBatchBytes limits the names in one request to a broker, and maxQueueBytes those that wait for a broker.
+	// maxBatchBytes limits the total size of the ids in one request to a broker. maxQueueBytes limits that of the ids that are
+	// queued for a broker.
 	maxBatchBytes = 64 << 10
 	maxQueueBytes = 4 << 20
 	// warnEvery is the time between two equal warnings.
@@ -35,16 +36,16 @@ const (
 
 var errBusy = errors.New("too many new names wait for the broker")
 
-// lookup asks the brokers whether they have names of one kind. A name first waits in the queue of any broker, to find its
-// coordinator, and then in the queue of that broker. Each queue has one request in flight, so the brokers' load is
-// bounded, and a broker that hangs delays only its own names.
+// lookup asks the brokers whether they have a group or transactional id. One lookup serves one of these two kinds. An id first
+// waits in a shared queue for the request that finds its coordinator, and then in the queue of that coordinator. Each queue has
+// one request in flight, so the brokers' load is bounded, and a broker that hangs delays only its own ids.
 type lookup struct {
 	ctx     context.Context
 	kind    entity.Kind
 	cluster *cluster.Client
 	log     zerolog.Logger
 
-	// Only the queue of any broker uses these two fields.
+	// Only the worker of the shared queue, which finds the coordinators, uses these two fields.
 	absentUntil time.Time // see confirmAbsence
 	hasTopic    bool      // the brokers' internal topic has existed or is not needed, or kcoord may not describe it
 
@@ -76,8 +77,8 @@ func newLookup(ctx context.Context, kind entity.Kind, c *cluster.Client, log zer
 	}
 }
 
-// has reports whether the brokers had a name at some time after the call. If kcoord may not ask, the error is
-// ownership.ErrHidden.
+// has reports whether the brokers have a group or transactional id. The answer is never older than the call. If kcoord's account
+// lacks the right to ask, the error is ownership.ErrHidden.
 func (l *lookup) has(ctx context.Context, deadline time.Time, id string) (bool, error) {
 	done, began := make(chan cluster.Finding, 1), time.Now()
 	timeout := time.NewTimer(min(lookupTimeout, deadline.Sub(began))) // much cheaper than a context for each new name

@@ -1,5 +1,5 @@
-// Package owners is the node's part of package ownership. It asks the brokers about unknown names, lets requests wait
-// while a move holds their name, and drives the moves.
+// Package owners implements the node's part of package ownership. It asks the brokers about groups and transactional ids that
+// kcoord does not know, makes requests wait during a change of owner (a move), and runs the moves.
 package owners
 
 import (
@@ -30,7 +30,7 @@ const (
 	questionsAtOnce = 256
 )
 
-// Shards are the shards of both kinds.
+// Shards gives access to the shards of groups and to those of transactional ids.
 type Shards interface {
 	// Offer is shard.Shard.Offer at the shard of a name.
 	Offer(name entity.Name, req ownership.Request, reply func(any, error)) error
@@ -54,7 +54,7 @@ type Options struct {
 	Log           zerolog.Logger
 }
 
-// Owners finds and changes the owners of names.
+// Owners finds out whether kcoord or the broker owns a group or transactional id, and changes that owner.
 type Owners struct {
 	// Cluster reaches the brokers. It is nil if kcoord owns all names.
 	Cluster *cluster.Client
@@ -100,12 +100,12 @@ func (w *Owners) Close() {
 // Wait returns when all moves have stopped. A move may wait for a shard, so close the shards first.
 func (w *Owners) Wait() { w.driver.done.Wait() }
 
-// Leave sets the patterns of new names that are left to the broker. They may be nil.
+// Leave sets the patterns of the new groups and transactional ids that kcoord leaves to the broker. Either may be nil.
 func (w *Owners) Leave(groups, txns *regexp.Regexp) {
 	w.left.Store(&[2]*regexp.Regexp{entity.Group: groups, entity.Txn: txns})
 }
 
-// Check returns nil if the broker can own names. Otherwise kcoord owns all.
+// Check returns nil if the broker can own groups and transactional ids. Otherwise kcoord owns all of them.
 func (w *Owners) Check() error {
 	if w.Cluster == nil {
 		return ownership.ErrOff
@@ -115,9 +115,9 @@ func (w *Owners) Check() error {
 
 func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Add(1)) }
 
-// Await is called after a shard has put off a request with the error why. It finds the owner of the name or waits for its
-// move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord owns the name without
-// asking. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
+// Await retries a request that a shard has deferred with the error why. It finds the owner of the group or transactional id, or
+// waits for its move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord is the owner
+// without asking the broker. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
 func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer func() error) error {
 	return w.awaitUntil(ctx, time.Now().Add(maxHold), name, why, offer)
 }
@@ -157,13 +157,13 @@ type retriable struct{ error }
 
 func (r retriable) Unwrap() []error { return []error{r.error, shard.ErrFailed} }
 
-// Covers reports whether the broker can own a name. kcoord refuses invalid names itself.
+// Covers reports whether the broker can own a group or transactional id. kcoord refuses invalid ids itself.
 func (w *Owners) Covers(name entity.Name) bool {
 	isValid := name.Kind == entity.Group || name.Kind == entity.Txn && name.ID != ""
 	return isValid && len(name.ID) <= maxID && w.Check() == nil
 }
 
-// find finds out who gets a name that kcoord does not have, and tells its shard.
+// find decides the owner of a group or transactional id that kcoord does not have, and tells its shard.
 func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name) error {
 	left := w.left.Load()[name.Kind]
 	atBroker := left != nil && left.MatchString(name.ID)
@@ -193,7 +193,7 @@ func (w *Owners) brokerHas(ctx context.Context, deadline time.Time, name entity.
 	return has, err
 }
 
-// learn tells a shard who gets a name that kcoord does not have.
+// learn tells a shard the owner of a group or transactional id that kcoord does not have.
 func (w *Owners) learn(name entity.Name, a ownership.Answer) error {
 	if a.Owner == ownership.Broker {
 		a.Stamp = w.newStamp()
@@ -231,7 +231,7 @@ func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.N
 	}
 }
 
-// Owner answers a question.
+// Owner returns the owner of the group or transactional id in a question.
 func (w *Owners) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
 	return w.owner(ctx, time.Now().Add(maxHold), q)
 }
@@ -273,15 +273,15 @@ func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []o
 	return answers
 }
 
-// Inspect returns the state of a name. It does not ask the broker, and does not wait for a move.
+// Inspect returns the state of a group or transactional id. It does not ask the broker, and does not wait for a move.
 func (w *Owners) Inspect(ctx context.Context, name entity.Name) (ownership.Status, error) {
 	resp, err := w.ask(ctx, name, ownership.Inspect{Name: name})
 	status, _ := resp.(ownership.Status)
 	return status, err
 }
 
-// Write writes private records, and waits until they are durable. It fails with ownership.ErrWrongOwner if kcoord does not
-// have the name.
+// Write writes private records of a group or transactional id, and waits until they are durable. It fails with
+// ownership.ErrWrongOwner if kcoord does not have that group or id.
 func (w *Owners) Write(ctx context.Context, name entity.Name, records ...ownership.Record) error {
 	resp, err := w.ask(ctx, name, ownership.Write{Name: name, Records: records})
 	if isWritten, _ := resp.(bool); err == nil && !isWritten {

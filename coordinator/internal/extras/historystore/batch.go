@@ -37,7 +37,7 @@ func (b *Batch) AddEvent(r history.Record, w history.Written) {
 	b.Put(r)
 }
 
-// AddSample adds the positions After as a sample. It keeps no reference to them.
+// AddSample adds a sample of a group, made of the field After of each change. It keeps no reference to the changes.
 func (b *Batch) AddSample(id string, at time.Time, changes []history.Change) {
 	b.add(entity.Name{Kind: entity.Group, ID: id}, newSample(at, changes))
 }

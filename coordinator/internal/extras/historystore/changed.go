@@ -13,7 +13,7 @@ import (
 // maxChangeLogBytes limits the memory of a changeLog.
 const maxChangeLogBytes = 2 << 20
 
-// changeLog has the group of each of the latest events, so that ChangedGroups need not read the history. It numbers the events from
+// changeLog lists the group id of each recent event, so that ChangedGroups need not read the history. It numbers the events from
 // 1 on, and stays empty until the first query.
 type changeLog struct {
 	mu    sync.Mutex
@@ -50,8 +50,9 @@ func (l *changeLog) since(number int64) (ids []string, next int64, isKnown bool)
 	return l.ids[number-l.first:], next, true
 }
 
-// ChangedGroups visits the groups that may have exact events in the time of a query, some of them repeatedly. The cursor is 0, or
-// the result of an earlier call. Then it usually visits only the groups with newer events, and reads nothing.
+// ChangedGroups visits the groups that may have events other than samples in the time range of a query. It may visit a group more
+// than once. The cursor is 0, or the result of an earlier call. With such a result, it usually visits only the groups with newer
+// events, and reads nothing from disk.
 func (k *Keeper) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
 	stores := k.stores[:len(k.groups)]
 	if err := awaitDurable(ctx, stores...); err != nil {

@@ -58,7 +58,8 @@ func (c *chunk) compress() {
 	if len(c.body) > maxBody {
 		return
 	}
-	// Only invalid options fail. A shared encoder would save little, and its channel cannot cross tests with fake time.
+	// NewWriter fails only for invalid options. A shared encoder would save little, and tests with fake time cannot share its
+	// channel.
 	w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(2*fullChunk),
 		zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true))
 	if small := w.EncodeAll(c.body, nil); len(small) < len(c.body) {

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// dismissalKind is the kind of the names that have the dismissals of a group. It is stored, so it never changes. With their own
-// name, dismissals do not compete for the group's share.
+// dismissalKind is the entity kind under which the history stores a group's dismissed findings. It is stored, so it never
+// changes. As a separate entity, the dismissals do not use up the group's share of the disk space.
 const dismissalKind entity.Kind = 'd'
 
 // AddDismissal stores that an operator has dismissed some events of a group, and waits until that is durable.

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// event is an exact event as its machine has written it. The keeper never changes the value, so it keeps the fields of
-// later releases.
+// event is an encoded event, as the state machine has written it. The keeper never changes the value, so fields that later
+// releases add are preserved.
 type event struct {
 	at         int64 // of the key, in milliseconds
 	sequence   uint64
@@ -21,7 +21,8 @@ func compareEvents(a, b event) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence))
 }
 
-// isMinor reports whether an event can be dropped alone. A restore may then use an older position, but skips no records.
+// isMinor reports whether an event can be dropped while older entries are kept. Without it, a restore may use an older position,
+// but skips no records.
 func isMinor(value []byte) bool {
 	e, ok := history.DecodeEvent(value)
 	isSafeToLose := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed

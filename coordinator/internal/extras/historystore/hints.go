@@ -45,7 +45,8 @@ func (h *hint) hasRebalances(now int64, count int) bool {
 const (
 	// maxExpiries limits the groups that are remembered because of an expiry. A million groups can expire at once.
 	maxExpiries = 10_000
-	// maxCommitBytes limits the commits that wait for TakeNews. The others are not compared with their logs.
+	// maxCommitBytes limits the total size of the commits that wait for TakeNews. Commits beyond the limit are not compared with
+	// the logs of their topics.
 	maxCommitBytes = 4 << 20
 )
 
@@ -150,7 +151,8 @@ func (k *Keeper) Unusual(ctx context.Context, withResets bool) (ids []string, er
 	return ids, err
 }
 
-// loadHints adds the events of earlier starts and leaders. Later ones count twice, which only causes a needless read.
+// loadHints adds the stored events, which include those of earlier starts and leaders. Events written since this start are
+// counted twice, which only causes a needless read.
 func (k *Keeper) loadHints(ctx context.Context) error {
 	h, since := &k.hints, time.Now().Add(-diagnosis.ResetWindow)
 	h.loading.Lock()

@@ -54,7 +54,7 @@ type Keeper struct {
 	changes          changeLog
 	recording        recording
 
-	// Only the walking goroutine uses these fields.
+	// Only the goroutine that runs walk uses these fields.
 	grownBeforeWalk int64     // the part of grown that the running walk will measure
 	warned          time.Time // when a walk last logged that it has dropped events
 }
@@ -91,7 +91,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// Spacing returns the usual time between two samples of an age, for a group that keeps committing.
+// Spacing returns the usual time between two samples that have the given age, for a group that keeps committing.
 func (k *Keeper) Spacing(age time.Duration) time.Duration {
 	return max(k.MinSpacing(age), time.Duration(k.latestRound.Load()))
 }

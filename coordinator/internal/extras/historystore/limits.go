@@ -2,7 +2,7 @@ package historystore
 
 import "time"
 
-// limits say which entries of a name a rewrite keeps. Times and durations are in milliseconds.
+// limits decide which history entries of a group or other entity a rewrite keeps. Times and durations are in milliseconds.
 type limits struct {
 	now    int64
 	doubt  int64 // how far the clock may be ahead; samples count as younger by this, so that none is thinned too early
@@ -33,7 +33,8 @@ func (l limits) isExpired(at int64) bool { return at < l.expiry || (l.future != 
 // Expiry returns the date before which entries have expired.
 func (k *Keeper) Expiry() time.Time { return time.UnixMilli(k.limits(0).expiry) }
 
-// LatestDate returns the latest date that it may be now, if the clock was right at some moment within a time.
+// LatestDate returns the latest possible value of the current date. It assumes that the clock was right at some moment in the
+// recent past, no longer ago than within.
 func (k *Keeper) LatestDate(within time.Duration) time.Time {
 	_, latest := k.dates.Range(within)
 	return latest

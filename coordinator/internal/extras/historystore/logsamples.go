@@ -11,8 +11,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// topicKind is the kind of the names that have samples of logs. It is stored, so it never changes. In such a sample, the field
-// partitions is the topic's id, and the offsets are all starts followed by all ends.
+// topicKind is the entity kind under which the history stores samples of a topic's start and end offsets. It is stored, so it
+// never changes. In such a sample, the field partitions holds the topic's id, and the offsets are all start offsets followed by
+// all end offsets.
 const topicKind entity.Kind = 't'
 
 var errNoSpace = errors.New("the disk is short of space")
@@ -31,7 +32,7 @@ func (k *Keeper) AddLogSamples(ctx context.Context, byTopic map[string][]history
 	return k.Write(ctx, 0, &b)
 }
 
-// LogSamples returns the samples of all topics that have had a name, oldest first.
+// LogSamples returns the samples of a topic, oldest first. They include those of earlier topics with the same name.
 func (k *Keeper) LogSamples(ctx context.Context, topic string) (all []history.LogSample, _ error) {
 	var chunks []chunk
 	err := k.stores[0].locked(ctx, func() error {

@@ -6,7 +6,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// AddLogStarts stores the log starts that the commit with a key has passed, and waits until they are durable.
+// AddLogStarts stores the log start offsets that a commit has passed, and waits until they are durable. The argument commit is
+// the key of that commit's event.
 func (k *Keeper) AddLogStarts(ctx context.Context, shard int, commit history.Key, starts []history.LogStart) error {
 	const unusedByJournals = 1 << 61
 	key := commit

@@ -26,7 +26,7 @@ type recording struct {
 	changed chan struct{} // tells keepPauses that since has moved back
 }
 
-// applyTo returns the stored pauses after this node has begun or ended one.
+// applyTo returns the stored pauses, updated with the pause that this node has begun or ended.
 func (r *recording) applyTo(stored []pause) []pause {
 	all, since, last := slices.Clone(stored), r.since.Load(), len(stored)-1
 	isPaused := last >= 0 && all[last].until == 0
@@ -41,8 +41,8 @@ func (r *recording) applyTo(stored []pause) []pause {
 	return all
 }
 
-// Passed reports that the watcher has read a change of some time. If the history is off, its pause includes that time, even
-// if kcoord did not run then. Only one goroutine may call it.
+// Passed tells the keeper that the watcher has read a change made at the given time. If the history is off, the keeper extends
+// the recorded pause back to that time, even if kcoord was not running then. Only one goroutine may call Passed.
 func (k *Keeper) Passed(millis int64) {
 	if r := &k.recording; !r.isOn && millis < r.since.Load() {
 		r.since.Store(millis)
@@ -50,7 +50,8 @@ func (k *Keeper) Passed(millis int64) {
 	}
 }
 
-// Pauses returns a history.Gap for each time during which the history was off. A pause that lasts ends now.
+// Pauses returns a history.Gap for each period in which the history was off. If it is still off, the last gap ends at the current
+// time.
 func (k *Keeper) Pauses() (gaps []history.Event, _ error) {
 	stored, err := k.loadPauses()
 	if err != nil {
@@ -76,7 +77,8 @@ func (k *Keeper) loadPauses() (all []pause, err error) {
 	return all, err
 }
 
-// keepPauses stores the start or the end of a pause. It logs no failure, because the walks have the same ones.
+// keepPauses stores each time at which the history is turned off or on. It logs no failure, because the periodic walks run into
+// the same failures.
 func (k *Keeper) keepPauses(ctx context.Context) {
 	for ctx.Err() == nil {
 		var retry <-chan time.Time

@@ -67,7 +67,8 @@ func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name,
 	return all, nil
 }
 
-// reading is one read of a name's history. If the result would be too large, Since moves forward.
+// reading is one read of the history of a group or transactional id. If the result would be too large, the read moves Since
+// forward.
 type reading struct {
 	history.Query
 	samples    []record
@@ -96,8 +97,8 @@ func endOf(r *record) time.Time {
 	return time.UnixMilli(c.last).Add(history.RepeatWindow)
 }
 
-// add keeps a copy of a record if the query may select one of its entries. If there are too many single events, it drops the oldest
-// ones, and leaves their time out of the result.
+// add keeps a copy of a record if the query may select one of its entries. If there are too many records of single events, it
+// drops the oldest ones, and excludes the time up to them from the result.
 func (r *reading) add(rec record) {
 	if c, _ := rec.header(); !r.Overlaps(time.UnixMilli(c.first), endOf(&rec)) {
 		return
@@ -177,7 +178,7 @@ func (r *reading) exactEvents() []history.Event {
 		return cmp.Or(endOf(&b).Compare(endOf(&a)), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	asked := r.Query
-	// Events at the time of a skipped one may still be newer than it.
+	// An event with the same timestamp as a skipped event may still be the newer of the two.
 	isWanted := func(at time.Time) bool { return !at.Before(r.Since.Add(-time.Millisecond)) }
 	var stored []event
 	for i := 0; i < len(records) && isWanted(endOf(&records[i])); i++ {
@@ -227,7 +228,8 @@ func (r *reading) progress() (events []history.Event) {
 	return events
 }
 
-// Deleted visits the groups that do not exist now, and whose last end was a deletion or an expiry.
+// Deleted visits the groups that no longer exist because they were deleted or have expired. Only the latest end of each group
+// counts.
 func (k *Keeper) Deleted(ctx context.Context, visit func(id string, e history.Event)) error {
 	if err := awaitDurable(ctx, k.stores[:len(k.groups)]...); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// MarkRestored adds an event to each group of a restored log, which was complete up to a time. Each group needs its own, so
-// that trimming never drops the event and keeps the offsets before it.
+// MarkRestored adds an event to each group of a restored log. The event says that the log was complete up to the time until. Each
+// group needs its own event, so that trimming cannot drop the event while it keeps the group's earlier offsets.
 func (k *Keeper) MarkRestored(until time.Time) error {
 	if !k.config.Load().Enabled {
 		return nil

@@ -15,11 +15,11 @@ const (
 	minPacked = 8
 	// settleTime is the age at which the machine no longer overwrites an event, in milliseconds.
 	settleTime = int64(2 * history.RepeatWindow / time.Millisecond)
-	// maxEventBytes limits the uncompressed minor and major events of a name, and so the memory for a rewrite.
+	// maxEventBytes limits the uncompressed size of one entity's minor and major events, and so the memory for a rewrite.
 	maxEventBytes = 32 << 20
 )
 
-// contents is the decoded history of one name. All lists are sorted by time.
+// contents is the decoded history of one entity, such as a group. All lists are sorted by time.
 type contents struct {
 	name         entity.Name
 	samples      []sample
@@ -28,8 +28,9 @@ type contents struct {
 	dropped      int      // events
 }
 
-// rewrite returns the records that replace those of a name, and how many events it has dropped to fit them into the share.
-// Unreadable chunks go first, then samples or minor events, whichever take more space, and major events last.
+// rewrite returns the records that replace those of an entity, and how many events it has dropped to fit the entity's share of
+// the disk space. It drops unreadable chunks first. Next come samples or minor events, whichever take more space, and major
+// events come last.
 func rewrite(name entity.Name, old []record, l limits) (records []record, dropped int) {
 	c := decode(name, old)
 	c.expire(l)
@@ -105,8 +106,8 @@ func (c *contents) expire(l limits) {
 	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return l.isExpired(s.at) }), l.now-l.doubt)
 }
 
-// dropMinor drops the n oldest minor events. The first commit of a partition does not count as dropped, because it says no more than
-// a sample.
+// dropMinor drops the n oldest minor events, and counts them in c.dropped. It does not count the first commit of a partition,
+// because that says no more than a sample.
 func (c *contents) dropMinor(n int) {
 	for _, stored := range c.minor[:n] {
 		e, _ := history.DecodeEvent(stored.value)

@@ -19,12 +19,12 @@ const (
 	maxRecentSamples = 16
 	maxRecentBytes   = 2 << 10
 
-	// These pauses limit the CPU time of the rounds, and of the folds and compactions that they cause.
-	// 250 groups of ten partitions take a second.
+	// These pauses limit the CPU time of sampling, and of the storage work that it causes (folds and compactions). They add up to
+	// one second for 250 groups with ten partitions each.
 	pausePerGroup  = 3200 * time.Microsecond
 	pausePerOffset = 80 * time.Microsecond
 	pausePerLoad   = 5 * time.Millisecond
-	// stepPause ends a step: it has the samples of as many groups as cause this pause.
+	// stepPause limits the size of one write: the sampler adds groups to it until their pauses add up to stepPause.
 	stepPause = 800 * time.Millisecond
 )
 
@@ -111,8 +111,9 @@ func (s *sampler) write(ctx context.Context, batch *Batch) error {
 	return s.k.writeLocked(ctx, s.store, batch)
 }
 
-// extend returns the records that add a sample to the recent ones. The last one replaces recent. If recent was full, or the clock
-// has gone back, a record for olderSamples comes first. The result is empty if the latest sample has the same time.
+// extend returns the records that add a sample to a group's recent samples. The last record replaces the argument recent. If
+// recent was full, or the clock has gone back, an earlier record moves its contents to olderSamples. The result is empty if the
+// latest sample has the same time as next.
 func extend(recent record, next *sample) (records []record) {
 	c, _ := parseChunk(recent.value)
 	var latest sample

@@ -19,7 +19,7 @@ type sample struct {
 	offsets    []int64
 }
 
-// newSample returns the sample of the positions After.
+// newSample builds a sample from the field After of each change.
 func newSample(at time.Time, changes []history.Change) sample {
 	s := sample{at: at.UnixMilli(), partitions: make([]byte, 0, 64+len(changes)), epochs: make([]byte, 0, len(changes)), offsets: make([]int64, 0, len(changes))}
 	for len(changes) > 0 {
@@ -130,7 +130,7 @@ func ReadSamples(value []byte) (all []history.Event) {
 // hourlyAge is the age from which samples are thinned the most.
 const hourlyAge = 72 * time.Hour
 
-// spacingAt returns how far apart the samples of an age are kept, in milliseconds.
+// spacingAt returns the time between the samples that are kept at the given age, in milliseconds.
 func spacingAt(age int64) int64 {
 	const minute, hour = 60_000, 3_600_000
 	switch {

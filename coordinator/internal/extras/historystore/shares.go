@@ -6,15 +6,18 @@ import (
 	"slices"
 )
 
-// maxShare is the most that one name takes, whatever the limit is. It limits the memory for reads and rewrites.
+// maxShare is the most disk space that the history of one entity may take, whatever the total limit is. It limits the memory for
+// reads and rewrites.
 const maxShare = 16 << 20
 
-// shares divides the limit among the names. A name that needs less than its share leaves the rest to the others.
+// shares divides the history's disk limit among the entities, such as groups. An entity that needs less than its share leaves the
+// rest to the others.
 //
-// Half of the limit is divided equally, so that a noisy name cannot push out the others. That alone would leave nothing
-// to anybody after a flood of names. So the rest goes by class. Established names have class 0, and so do the first
-// four new names of each shard and day. Each further class has twice as many new names as the previous one, and each of
-// them gets a quarter as much. So all new names of a shard and day together weigh no more than eight established ones.
+// Half of the limit is divided equally, so that a noisy entity cannot push out the others. With equal shares alone, a flood of
+// new entities would leave almost nothing to each. So the other half is divided by class. Class 0 contains the established
+// entities, and the first four new ones of each shard and day. Each further class has twice as many new entities as the previous
+// one, and each of them gets a quarter as much. So all new entities of a shard and day together weigh no more than eight
+// established ones.
 type shares struct {
 	equal    int64 // the share that each name gets at least
 	weighted int64 // the share of class 0; each further class gets a quarter of the previous one
@@ -24,8 +27,8 @@ const classes = 16
 
 func (s shares) of(class int) int64 { return min(max(s.equal, s.weighted>>(2*class)), maxShare) }
 
-// census counts the names of a walk by class and size, so that its memory does not depend on their number. divide computes the
-// shares from it.
+// census counts the entities that a walk finds, by class and size. It keeps only counts, so its memory does not depend on the
+// number of entities. divide computes the shares from it.
 type census struct {
 	cells [classes][4 * 64]struct{ names, bytes int64 }
 	bytes int64
@@ -59,7 +62,7 @@ func (c *census) divide(limit int64) (s shares) {
 	return s
 }
 
-// largest returns the largest number up to most that fits. 0 always fits.
+// largest returns the largest n <= most for which fits is true. It assumes that 0 always fits.
 func largest(most int64, fits func(int64) bool) (n int64) {
 	for bit := int64(1) << bits.Len64(uint64(most)); bit > 0; bit >>= 1 {
 		if n+bit <= most && fits(n+bit) {
@@ -69,8 +72,8 @@ func largest(most int64, fits func(int64) bool) (n int64) {
 	return n
 }
 
-// arrival orders the new names of a shard, which are those that are not established yet. It is the time of a name's oldest entry,
-// followed by a hash of its id.
+// arrival is the sort key for a shard's new entities, which are those that are not established yet. It consists of the time of
+// the entity's oldest entry, followed by a hash of its id.
 type arrival int64
 
 const arrivalHashBits = 16

@@ -17,7 +17,8 @@ type store struct {
 	// lock is held from a read until the writes that depend on it are durable. It is a channel, so that waiting can end
 	// with a context.
 	lock chan struct{}
-	// vanished has the groups with a deletion that the broker's log lacks. No state machine writes such events, so putAll sees all new ones.
+	// vanished contains the groups that have disappeared at the broker without a record of that in the broker's log. No state
+	// machine writes such deletion events, so putAll sees all new ones.
 	vanished namefilter.Filter
 }
 

@@ -14,8 +14,9 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// topicStream has a record in the first shard for each history.StreamsTopic. Its key ends with the name, and its value has the
-// id and a varint for each time. Groups have no offsets in changelog topics, so their events cannot show these deletions.
+// topicStream has a record in the first shard for each history.StreamsTopic. The key ends with the topic's name. The value has
+// the topic's id, and a varint for each timestamp. These records are needed because groups have no offsets in changelog topics,
+// so their events cannot show that such a topic was deleted.
 const topicStream history.Stream = 'i'
 
 // StreamsTopics returns the known internal topics of Streams applications whose names have a prefix, including deleted ones.

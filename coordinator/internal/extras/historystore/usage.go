@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// usage says how much a name stores, and what a rewrite would save. It follows from keys and headers, so a walk decodes only the
-// names that it rewrites. Times are in milliseconds.
+// usage says how much history an entity stores, and how much a rewrite would save. It is computed from keys and headers alone, so
+// a walk decodes only the entities that it rewrites. Times are in milliseconds.
 type usage struct {
 	name           entity.Name
 	size           int64 // on disk
@@ -47,8 +47,8 @@ func (u *usage) add(r *record, l limits) {
 	}
 }
 
-// isEstablished reports whether the name has been in use for some time. A flood of new names takes little from its share: see
-// shares.
+// isEstablished reports whether the entity has been in use for some time. If so, a flood of new entities takes little from its
+// share of the disk space: see shares.
 func (u *usage) isEstablished() bool {
 	return u.entries >= 8 && u.newest-u.oldest >= time.Hour.Milliseconds()
 }

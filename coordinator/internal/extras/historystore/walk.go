@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// A walk runs walksPerRetention times in the retention time, at least every maxWalkInterval, and after maxGrowth bytes.
+	// These constants schedule the walks over the history. A walk runs walksPerRetention times in each retention time, and at
+	// least every maxWalkInterval. It also runs when the history has grown by maxGrowth bytes.
 	walksPerRetention = 32
 	maxWalkInterval   = 6 * time.Hour
 	maxGrowth         = 128 << 20
@@ -52,8 +53,8 @@ func (k *Keeper) awaitWalk(ctx context.Context) error {
 	return wait.Sleep(ctx, left)
 }
 
-// pauseWalk does not pause if the history grows faster than the walk proceeds. The clients that write the events then
-// cause much more work than the walk.
+// pauseWalk throttles a walk, unless the history grows faster than the walk proceeds. In that case, the clients that write the
+// events cause much more work than the walk does.
 func (k *Keeper) pauseWalk(ctx context.Context, d time.Duration) error {
 	if k.grown.Load()-k.grownBeforeWalk > int64(k.config.Load().MaxBytes/8) {
 		d = 0
@@ -128,7 +129,7 @@ func (k *Keeper) measure(ctx context.Context, s *store, names *census) error {
 	return nil
 }
 
-// trim rewrites the names of a shard that exceed their shares.
+// trim rewrites the histories in a shard that exceed their share of the disk space.
 func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 	var arrivals []arrival
 	err := k.eachUsage(ctx, s, func(u *usage) error {
@@ -158,7 +159,7 @@ func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 	return b.flush(ctx)
 }
 
-// rewrites collects names of a shard, and rewrites them in one step.
+// rewrites collects entities of a shard, and rewrites their histories in one step.
 type rewrites struct {
 	k    *Keeper
 	s    *store

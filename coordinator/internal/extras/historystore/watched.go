@@ -23,8 +23,8 @@ func (k *Keeper) LastEnd(shard int, id string) (history.Event, error) {
 	return k.lastDeletion(shard, id, func(e history.Event) bool { return e.Source == history.Coordinated })
 }
 
-// HasVanished reports whether a group's latest end was at the broker, whose log has no record of it. Each new group causes this
-// question, so most answers need no read.
+// HasVanished reports whether a group last ended by disappearing at the broker, without a record of that in the broker's log. It
+// is called for each new group, so a filter answers most calls without a read.
 func (k *Keeper) HasVanished(shard int, id string) (bool, error) {
 	if s := k.stores[shard]; !s.vanished.MayHave(id, s.scanVanished) {
 		return false, nil
@@ -46,7 +46,7 @@ func (s *store) scanVanished() error {
 	})
 }
 
-// noteVanished ignores other records.
+// noteVanished adds a group to s.vanished if the record says that the group has vanished. It ignores all other records.
 func (s *store) noteVanished(key, value []byte) {
 	if !bytes.HasPrefix(key, deletionsPrefix) {
 		return
@@ -66,10 +66,10 @@ func (k *Keeper) lastDeletion(shard int, id string, counts func(history.Event) b
 	return last, err
 }
 
-// Settings returns the settings in effect, without zero numbers.
+// Settings returns the settings in effect, with defaults in place of zeros.
 func (k *Keeper) Settings() Config { return *k.config.Load() }
 
-// MinSpacing returns how far apart the samples of an age are at least.
+// MinSpacing returns the minimum time between two samples that have the given age.
 func (k *Keeper) MinSpacing(age time.Duration) time.Duration {
 	return max(time.Duration(spacingAt(age.Milliseconds()))*time.Millisecond, k.config.Load().SampleInterval)
 }

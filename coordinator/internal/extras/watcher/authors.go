@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// These constants limit the notes while the watcher is behind: their total weight, their number in one group, and their age. The age
-	// also allows for the broker's clock.
+	// These constants limit the remembered requests (see note) while the watcher is behind: their total weight, their number in
+	// one group, and their age. The age also leaves a margin for the broker's clock.
 	maxWeight  = 1 << 16
 	maxOfGroup = 1 << 10
 	maxNoteAge = time.Minute
@@ -21,13 +21,13 @@ const (
 	maxOutcomeWait = 2 * time.Second
 )
 
-// note is a request that changes a group at the broker, and whose records the watcher has not read yet. The log names no senders, so
-// the event of these records takes its author from the note.
+// note describes a request that changes a group at the broker, and whose records the watcher has not read yet. The broker's log
+// does not say who sent a request, so the event for these records takes its author from the note.
 type note struct {
 	history.Passage
 	at, answered time.Time // when the request and its outcome were announced
-	// isOverdue means that the watcher has reached the end of the log since the answer. Only a deletion is kept then, because
-	// Kafka 3 answers before it has replicated the tombstones.
+	// isOverdue means that the broker has answered the request, and that the watcher has since read the log to its end. An
+	// overdue request is kept only if it is a deletion, because Kafka 3 answers before it has replicated the tombstones.
 	isOverdue bool
 }
 
@@ -43,7 +43,8 @@ func (n *note) mayHaveWritten(at time.Time) bool {
 // weight is 1 for a small request, and grows with its memory.
 func (n *note) weight() int32 { return int32(1 + len(n.Marks)/32) }
 
-// authors keeps the notes, and finds the one that has written some records. It is safe for concurrent use.
+// authors remembers the requests that change groups at the broker, and finds the request that has written given records. It is
+// safe for concurrent use.
 type authors struct {
 	weight  atomic.Int32 // of byGroup
 	mu      sync.Mutex
@@ -51,7 +52,7 @@ type authors struct {
 	open    map[uint64]*note   // those without an outcome, by id
 }
 
-// announce adds the note of a request, or records its outcome. The note of an operator's plan ignores the limits.
+// announce remembers a request, or records its outcome. The limits do not apply to a request that carries out an operator's plan.
 func (a *authors) announce(group string, p *history.Passage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -89,8 +90,8 @@ func (a *authors) remove(group string, isDone func(*note) bool) {
 	}
 }
 
-// take removes and returns the oldest note whose request has all the entries, or nil. Without entries, it looks for a deletion. It
-// prefers an accepted request to one in flight, which the broker may still refuse.
+// take removes and returns the oldest remembered request that commits all the given entries, or nil. Without entries, it looks
+// for a deletion. It prefers an accepted request to one in flight, which the broker may still refuse.
 func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	if a == nil || a.weight.Load() == 0 {
 		return nil
@@ -117,8 +118,8 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	return found
 }
 
-// prune removes the notes that no record will match: those that are too old, and commits that were answered before the time current.
-// The watcher has read the log up to that time.
+// prune forgets the requests that no record will match. These are the requests that are too old, and the commits that were
+// answered before current, which is the time up to which the watcher has read the log.
 func (a *authors) prune(current time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -152,7 +152,7 @@ func (c *codec) group(g *group) {
 	})
 }
 
-// offset handles the differences from the previous offset, and returns o.
+// offset encodes or decodes o as its differences from the previous offset, and returns o.
 func (c *codec) offset(o, previous *offset) *offset {
 	number(c, &o.partition, &o.leaderEpoch)
 	relative(c, &o.offset, previous.offset)

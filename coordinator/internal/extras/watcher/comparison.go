@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// comparison compares the copy of a group, as it was before the first question, with its coordinator's answers.
+// comparison checks the watcher's copy of a group against the answers of the group's coordinator. It uses a snapshot of the copy
+// from before the first request.
 type comparison struct {
 	id        string
 	partition *partition
@@ -146,7 +147,8 @@ func (e entry) withoutOffset() entry {
 
 func (e entry) hasOffset() bool { return e.offset.offset >= 0 }
 
-// hasOtherMembers ignores a group that rebalances, because the log gets the members of a classic group only afterwards.
+// hasOtherMembers reports whether the coordinator shows other members than the snapshot. It returns false during a rebalance,
+// because the log gets the members of a classic group only afterwards.
 func (c *comparison) hasOtherMembers(p *cluster.Presence) bool {
 	switch {
 	case p == nil, p.Type == cluster.ShareGroup:
@@ -210,7 +212,8 @@ func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
 	return suspects
 }
 
-// dropChanged drops the differences whose part of the copy has changed meanwhile. The log then is at least as new as the answer.
+// dropChanged drops a difference if that part of the watcher's copy has changed since the snapshot. In that case, the log is at
+// least as new as the coordinator's answer.
 func (c *comparison) dropChanged(g *group) {
 	isRevised := g.revision != c.revision
 	c.membersDiffer = c.membersDiffer && !isRevised

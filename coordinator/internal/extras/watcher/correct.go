@@ -52,8 +52,8 @@ func (s *session) correct(ctx context.Context, c *comparison) {
 	g.askedAt = c.askedAt
 }
 
-// heldAt returns the latest time up to which each differing offset is known to have been right, or 0. The correction's events begin
-// there, because the real changes may have happened at any time since.
+// heldAt returns the latest time at which all differing offsets of the copy are known to have been right, or 0. The events of the
+// correction begin at that time, because the real changes may have happened at any time since.
 func (c *comparison) heldAt(g *group) (at millis) {
 	for _, d := range c.differences {
 		if held := max(d.copied.committed, g.askedAt); d.copied.hasOffset() && held > 0 {
@@ -63,7 +63,7 @@ func (c *comparison) heldAt(g *group) (at millis) {
 	return min(at, c.takenAt) // clients can choose the time of a commit
 }
 
-// addDifferences adds the coordinator's offsets to a step, and deletes those that it lacks.
+// addDifferences adds the coordinator's offsets to a step, and deletes the offsets that the coordinator does not have.
 //
 // REQUIRES: mu held.
 func (s *session) addDifferences(ctx context.Context, st *step, c *comparison) (goesBack bool) {
@@ -105,8 +105,8 @@ func (s *step) resetToEntries() {
 	s.emit(history.Event{Kind: history.Reset, Changes: changes})
 }
 
-// loseAll deletes all groups, because the brokers have deleted their log. A comparison would miss the loss in each group
-// whose consumers commit first.
+// loseAll deletes the watcher's copies of all groups, because __consumer_offsets was deleted at the brokers. A later comparison
+// with the coordinator would miss the lost offsets of each group whose consumers have committed again by then.
 //
 // REQUIRES: mu held.
 func (s *session) loseAll() {

@@ -6,23 +6,23 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// The watcher keeps dates from going back, and ignores records before some dates. The functions in this file keep one wrong
-// date from having that effect for good.
+// The watcher keeps the dates of a group from going back, and ignores records from before certain dates. So one wrong date in the
+// future could block later changes forever. The functions in this file prevent that.
 
 const (
-	// maxSkew is how far a right date may be in the future.
+	// maxSkew is how far a date may be in the future and still count as correct.
 	maxSkew = time.Minute
 	// maxLead is how far the times of a group may stay ahead of the clock, which then catches up with them.
 	maxLead = 12 * time.Hour
-	// shortError is how long a clock that has gone back may itself be wrong.
+	// shortError is how long after the clock has jumped back the watcher allows that the jump itself was wrong.
 	shortError = time.Hour
 )
 
-// isFuture reports whether a date is in the future for kcoord, and also for a change with the time at.
+// isFuture reports whether a date is more than maxSkew later than both kcoord's clock and at, the time of a change.
 func (s *session) isFuture(date, at millis) bool { return date > max(s.now, at).add(maxSkew) }
 
-// notInFuture limits the time of a change to the latest date that it may be now. A clock that has just gone back must not date
-// the change too early, because a restore to a time before the change would then include it.
+// notInFuture caps the time of a change at the latest possible value of the current date. It does not simply use the clock, which
+// may just have jumped back. If a change were dated too early, a restore to a time before the change would include it.
 func (s *session) notInFuture(at millis) millis {
 	if at <= s.now {
 		return at
@@ -31,7 +31,8 @@ func (s *session) notInFuture(at millis) millis {
 }
 
 // dateOf returns the time of a record. A record that has just arrived cannot have expired, so dateOf replaces an expired date
-// with the present. No earlier read or poll can have seen the record either, so dateOf moves later dates in the progress back.
+// with the present. No earlier read or poll can have seen such a record either. So if s.progress claims to have read past the
+// record's time, dateOf moves the progress back.
 //
 // REQUIRES: mu held.
 func (s *session) dateOf(p *partition, at millis) millis {
@@ -49,8 +50,8 @@ func (s *session) dateOf(p *partition, at millis) millis {
 	return at
 }
 
-// leaveFuture brings the dates of a group back to the present, before a change with the time at. Its next events are then dated
-// before its earlier ones, so it writes a history.Gap that says so.
+// leaveFuture moves a group's dates back to the present if they are in the future. It runs before a change with the time at. The
+// group's next events will be dated before its earlier ones, so it writes a history.Gap that says so.
 //
 // REQUIRES: mu held.
 func (s *session) leaveFuture(g *group, at millis) {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// factTimeout limits a question that only explains an event.
+	// factTimeout limits a request to the brokers that is only needed to explain an event.
 	factTimeout = 2 * time.Second
 	// minRetention is assumed if the brokers do not show their retention time.
 	minRetention = time.Hour

@@ -33,7 +33,7 @@ type follower struct {
 	busy    map[int32]bool // the leaders with a request in flight
 	turn    int            // rotates the partitions of a request
 
-	// These fields describe the first read of the session, until all partitions were current once.
+	// These fields describe the session's first read of the log, which lasts until all partitions have caught up once.
 	began, reportedAt time.Time
 	wasCurrent        bool
 }
@@ -48,7 +48,8 @@ type position struct {
 type partition struct {
 	number int32
 	position
-	// After a load, furthest may be ahead of the position, because groups with events are stored at once.
+	// After the state is loaded, furthest may be ahead of position, because a group with a new event is stored at once, before
+	// the position of its partition.
 	furthest topiclog.Position  // the highest position that the watcher has applied to any group
 	verified int32              // the latest leader epoch whose log is known to continue furthest; negative before the first response
 	from     int64              // the position at which the first read began, or the start of the log
@@ -140,8 +141,8 @@ func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 	}
 }
 
-// priority orders the partitions of a request. Those of waiters come first. A starved partition must precede the busy ones,
-// because only then does an empty answer prove that the log shows no more.
+// priority orders the partitions in a fetch request. Partitions that a caller waits for come first. A starved partition must
+// precede the busy ones, because an empty answer proves that it has no more records only if it is ahead of them.
 func (p *partition) priority(isWanted bool) (n int) {
 	if isWanted {
 		n += 2
@@ -256,7 +257,8 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 	if part.IsTruncated {
 		return s.reread(ctx, p, part.End, true)
 	}
-	// A hole hides only a few seconds from a reader that keeps up. Compaction keeps tombstones and markers much longer.
+	// If the reader keeps up, a hole in the log's offsets hides only a few seconds. Compaction keeps tombstones and markers much
+	// longer than that.
 	isKeepingUp := p.gap == nil && p.Offset >= part.Start && time.Since(p.currentAt) < recent
 	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
 		if b.Next-p.Offset != int64(len(b.Records)) && !isKeepingUp {

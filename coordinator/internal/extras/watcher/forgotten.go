@@ -31,8 +31,9 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time)
 	return w.o.History.HasVanished(w.shardOf(id), id)
 }
 
-// awaitReadSince asks for no further read if hasReadSince is true. It then waits only until the session's events are durable,
-// because a comparison may just have removed the group's offsets.
+// awaitReadSince waits until a read that began after since has reached the end of the group's partition. If one already has, it
+// requests no further read. It still waits until the session's events are durable, because a comparison may just have removed the
+// group's offsets.
 func (w *Watcher) awaitReadSince(ctx context.Context, id string, since time.Time) error {
 	if w.hasReadSince(id, since) {
 		err := w.await(ctx, &waiter{needsNoPoll: true})
@@ -54,8 +55,8 @@ func (w *Watcher) hasReadSince(id string, since time.Time) (has bool) {
 	return has
 }
 
-// mayReadLog returns false if a wait would have no end: the brokers refuse the log, the watcher pauses for lack of space, or
-// it keeps failing.
+// mayReadLog returns false if waiting for the watcher to read the log could take forever: the brokers refuse the read, the
+// watcher pauses for lack of space, or it keeps failing.
 func (w *Watcher) mayReadLog() (may bool) {
 	w.guard(func() {
 		w.readLocked(func() {
@@ -69,7 +70,8 @@ func (w *Watcher) mayReadLog() (may bool) {
 	return may
 }
 
-// copyHasOffsets ignores the mirror's records and the results of polls.
+// copyHasOffsets reports whether the watcher's copy of a group has offsets. Offsets do not count if kcoord's mirror has written
+// them, or if they come from polls.
 func (w *Watcher) copyHasOffsets(id string) (has bool) {
 	w.guard(func() {
 		w.readLocked(func() {

@@ -80,7 +80,8 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 	return s.fatal
 }
 
-// warnOfTruncation claims a loss only if the log ends too early. A missing leader epoch can also result from compaction.
+// warnOfTruncation logs that a partition was truncated. It reports lost records only if the log ends before the position already
+// read, because a missing leader epoch can also result from compaction.
 func (s *session) warnOfTruncation(p *partition, cut int64) {
 	line := s.o.Log.Warn().Int32("partition", p.number)
 	if lost := p.furthest.Offset - cut; lost > 0 {
@@ -130,8 +131,8 @@ func (s *session) readSurvivors(ctx context.Context, number int32, until int64, 
 	return groups, survivorsEnd{p.Position, nextAt}, err
 }
 
-// compare doubts the offsets of a group whose records are gone. After a truncation, the group first goes back to the
-// survivor. The survivor may be nil.
+// compare marks a group's offsets as doubted if their records are gone from the log. The argument survivor is the group as
+// rebuilt from the remaining records, and may be nil. After a truncation, compare first resets the group to the survivor.
 func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	if survivor == nil {
 		survivor = new(group)
@@ -169,7 +170,8 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	}
 }
 
-// goBack gives a group the offsets of its survivor after a truncation, and an event for those that differ.
+// goBack resets a group after a truncation to the offsets that the log still has (survivor). It writes an event for the offsets
+// that change.
 func (s *session) goBack(p *partition, g, survivor *group) {
 	var changes []history.Change
 	for t, kept := range survivor.all {
@@ -195,8 +197,8 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 	}
 }
 
-// endGap writes the events of a gap. The offsets that are still doubted were deleted, and so were their tombstones.
-// If the log cannot prove that, a comparison decides.
+// endGap writes the events for a hole in a partition's log. If an offset's record has vanished and no newer one has followed, the
+// offset was deleted, and its tombstone is gone too. If the log cannot prove that, a comparison with the coordinator decides.
 //
 // REQUIRES: mu held.
 func (s *session) endGap(p *partition, hasReadAll bool) {

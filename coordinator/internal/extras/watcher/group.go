@@ -28,11 +28,11 @@ func (m millis) since(earlier millis) time.Duration {
 
 func (m millis) add(d time.Duration) millis { return m + millis(d.Milliseconds()) }
 
-// polled is the partition of a group whose state comes from polls.
+// polled is the placeholder partition number of a group whose state comes from polls.
 const polled = -1
 
-// group is the watcher's copy of a group at the broker. A group that no longer exists stays until a round has stored a position
-// after its records. Otherwise the next start would repeat its events.
+// group is the watcher's copy of a group at the broker. The copy of a deleted group stays until the watcher has stored a log
+// position after the group's records. Otherwise the next start would repeat its events.
 type group struct {
 	id string
 	membership
@@ -47,8 +47,8 @@ type group struct {
 	givenBackAt     millis // when the watcher has read the mirror's last record during a give-back; not stored
 	askedAt         millis // the start of the latest poll or comparison that has got its offsets; not stored
 	refusedAt       millis // see wasRefused; not stored
-	// The history lacks the commits in this range. lostSince is set when an offset becomes doubted, and lostUntil when such an offset
-	// gets its next record. endGap writes the event, and clears both.
+	// The history lacks the commits between these two times. lostSince is set when the record of an offset has vanished from the
+	// log, and lostUntil when such an offset gets its next record. endGap writes the event, and clears both.
 	lostSince, lostUntil millis
 	revision             uint32 // grows when members change or offsets are deleted, so that a comparison notices it; not stored
 	streaks              uint8  // the number of the latest streak: see step.streak
@@ -57,9 +57,10 @@ type group struct {
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
 	isDirty  bool // it has changed since it was stored
 	isStored bool // it has a record in the history's store
-	// lastJoinWasMirrors means that no client has joined since the mirror's member. It is not stored.
+	// lastJoinWasMirrors means that the latest member to join was the temporary one of kcoord's mirror, not a client. It is not
+	// stored.
 	lastJoinWasMirrors bool
-	// identifiedAt is when the brokers last gave one of its topics an id that its records lack. It is not stored.
+	// identifiedAt is when the brokers last supplied a topic id that the group's records lack. It is not stored.
 	identifiedAt millis
 }
 
@@ -107,7 +108,7 @@ func (g *group) forget() {
 	g.lostSince, g.lostUntil, g.isCopy, g.givenBackAt, g.isDirty = 0, 0, false, 0, true
 }
 
-// leaveToKcoord forgets a group that kcoord has.
+// leaveToKcoord forgets a group that kcoord owns.
 func (g *group) leaveToKcoord() {
 	g.forget()
 	g.wasOwn = true

@@ -40,7 +40,7 @@ type member struct {
 	id, clientID, host string
 	topics             []string // that it subscribes to
 	pattern            string   // the regular expression that it subscribes to, or ""
-	// mayReadOthers means that it has a pattern, or that its subscription is unknown.
+	// mayReadOthers means that the member subscribes by pattern, or that its subscription is unknown.
 	mayReadOthers bool
 	assigned      []assignment
 	committer     history.Committer
@@ -61,7 +61,8 @@ func (a *assignment) name(topics *kgroup.Catalog) string {
 	return t.Name
 }
 
-// anyMember is the presumed sender of a commit if the group has members, but none is known to have the partition.
+// anyMember is the presumed sender of a commit if the group has members, but the watcher does not know which one is assigned the
+// partition.
 var anyMember = newMember("?", "", "")
 
 func newMember(id, clientID, host string) *member {
@@ -104,8 +105,8 @@ func (g *membership) searchMember(id string) (int, bool) {
 	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
 }
 
-// findReaders links the offsets to the members that have their partitions. A member commits a partition just after it has
-// lost it, so a partition without a member keeps its reader.
+// findReaders links each offset to the member that is assigned its partition. An unassigned partition keeps its previous reader,
+// because a member commits a partition's offset just after it has lost the partition.
 func (g *group) findReaders(topics *kgroup.Catalog) {
 	g.isStale = false
 	for _, o := range g.all {
@@ -193,7 +194,8 @@ func (t *turnover) remove(g *group, id string) {
 	}
 }
 
-// isRebalance reports whether the changes have begun a new generation. Polls do not show that of a classic group.
+// isRebalance reports whether the changes have begun a new generation. Polls do not show the generation of a classic group, so
+// any member that joins or leaves counts there.
 func (t *turnover) isRebalance(g *group) bool {
 	switch {
 	case !t.isChanged || g.kind == noKind:

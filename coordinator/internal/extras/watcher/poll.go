@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	// A poll follows the previous one after pollInterval, or after up to pollFactor times as long as that one took.
+	// The pause between two polls is pollInterval. After slow polls it grows, up to pollFactor times the duration of the latest
+	// one.
 	pollInterval = 10 * time.Second
 	pollFactor   = 10
-	// A waiter for all groups causes a poll if the latest one took less than cheapPoll.
+	// A caller that waits for all groups triggers an extra poll if the latest poll took less than cheapPoll.
 	cheapPoll = 200 * time.Millisecond
 	// groupsPerPoll limits the answers in memory.
 	groupsPerPoll = 1000
-	// testGroup is a name for questions whose answer only shows whether the brokers give one.
+	// testGroup is a made-up group id, for requests that only test whether the brokers answer.
 	testGroup = "kcoord-access-test"
 )
 
@@ -37,7 +38,7 @@ type poller struct {
 	answered  uint64        // the waiters up to this ticket have had their poll
 }
 
-// pollIfDue polls all groups if that is due, and otherwise those of waiters.
+// pollIfDue polls all groups if that is due. Otherwise it polls only the groups that callers are waiting for.
 func (s *session) pollIfDue(ctx context.Context) error {
 	waiters, ticket := s.waiting()
 	isForAll := func(one *waiter) bool { return one.isForAll && one.ticket > s.answered }
@@ -77,7 +78,7 @@ type listing struct {
 	err     error
 }
 
-// list lists the broker's groups. It drops the copies of kcoord's groups, which the mirror has put there.
+// list lists the broker's groups. It leaves out the copies of kcoord's groups, which the mirror has put there.
 func (s *session) list(ctx context.Context) listing {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -93,7 +94,7 @@ func (s *session) list(ctx context.Context) listing {
 	return l
 }
 
-// pollWaiters polls the groups of the waiters up to a ticket.
+// pollWaiters polls the groups that callers are waiting for, if their waiter's ticket is at most the given one.
 func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	waiters, _ := s.waiting()
 	waiters = slices.DeleteFunc(waiters, func(one *waiter) bool { return one.ticket > ticket || s.polledAt.IsZero() })
@@ -263,7 +264,8 @@ func (s *session) checkNoneHidden(ctx context.Context, answer *cluster.Group, as
 
 var errSeesNoGroups = errors.New("the account may not read __consumer_offsets, and may describe no group: run kcoord check --watch")
 
-// checkSeesGroups explains an empty list. The broker leaves out the groups that the account may not describe.
+// checkSeesGroups fails if the list of groups may be empty only because kcoord's account lacks a right. The broker leaves out the
+// groups that the account may not describe.
 func (s *session) checkSeesGroups(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -337,8 +339,9 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 	}
 }
 
-// wasPolled reports whether a poll has already recorded an event of the log, including each offset that it moves back. After its
-// return to the log, the watcher reads the time of the polls again, and must not repeat their events.
+// wasPolled reports whether a poll has already recorded an event that the log now shows, including each offset that the event
+// moves back. When the watcher returns from polling to the log, it reads the records of the polled period, and must not repeat
+// the events of those polls.
 func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	const slack = 100 * time.Millisecond // a commit has its time before it is visible
 	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {

@@ -178,7 +178,7 @@ func (d *decoder) marker(p *partition, txn storage.Txn, r *recordbatch.Record) {
 	}
 }
 
-// kindOfRecord has the records that describe members.
+// kindOfRecord maps each type of record that describes members to the kind of its group.
 var kindOfRecord = map[groupmeta.Type]kind{
 	groupmeta.TypeGroupMetadata:                        classicKind,
 	groupmeta.TypeConsumerGroupMetadata:                consumerKind,
@@ -189,7 +189,7 @@ var kindOfRecord = map[groupmeta.Type]kind{
 	groupmeta.TypeStreamsGroupCurrentMemberAssignment:  streamsKind,
 }
 
-// memberRecord applies a record that is no offset.
+// memberRecord applies a record that is not an offset commit.
 func (s *step) memberRecord(t groupmeta.Type, r *recordbatch.Record) error {
 	k := kindOfRecord[t]
 	deletesFormerKind := r.Value == nil && s.g.kind != k // compaction can leave such tombstones

@@ -17,11 +17,12 @@ import (
 )
 
 const (
-	// tick is the time between two reads of the log, unless somebody waits.
+	// tick is the time between two reads of the log, unless a caller is waiting.
 	tick = 500 * time.Millisecond
-	// maxClose limits the last round.
+	// maxClose limits the time for storing the changed groups when the watcher closes.
 	maxClose = 3 * time.Second
-	// mirrorDelay is how long after a deletion in kcoord a commit of the mirror may still arrive, with the clocks' difference.
+	// mirrorDelay is how long a commit of the mirror may still reach the broker after kcoord has deleted the group. It includes a
+	// margin for the difference between the clocks.
 	mirrorDelay = 10 * time.Second
 	// recent is the age up to which a record counts as read in time.
 	recent = 10 * time.Second
@@ -33,7 +34,8 @@ type session struct {
 	*Watcher
 	groups   []map[string]*group // by shard
 	progress progress            // as it is stored
-	// isDecided means that this session has chosen its source. Until then, progress has that of the previous one.
+	// isDecided means that this session has chosen between reading the log and polling. Until then, progress has the choice of
+	// the previous session.
 	isDecided bool
 	reason    error // why the source is not the log
 	failure   error // of the latest attempt to find the source, or of the latest poll
@@ -218,7 +220,8 @@ func (s *session) lastEnd(g *group) history.Event {
 	return end
 }
 
-// setEnd notes until when the records of a group are the mirror's. The event is the group's last end in kcoord, or zero.
+// setEnd records up to which time a group's records in the broker's log come from kcoord's mirror. The argument end is the latest
+// event with which the group has ended in kcoord, or zero.
 func (g *group) setEnd(end history.Event) {
 	if end.Kind == 0 {
 		return
@@ -231,8 +234,8 @@ func (g *group) setEnd(end history.Event) {
 	}
 }
 
-// continues reports whether the events of a step begin with the offsets that its group had at its end in kcoord. If they do
-// not, they only show the mirror's writes.
+// continues reports whether the events of a step start from the offsets that the group had when it ended in kcoord. If they do
+// not, the events only show the mirror's writes.
 func (s *step) continues(end history.Event) bool {
 	slices.SortFunc(end.Changes, compareChanges)
 	differs := func(c history.Change) bool {
@@ -274,7 +277,8 @@ func (s *session) finish(st *step) {
 	if len(st.joined) > 0 {
 		g.lastJoinWasMirrors = st.joined[len(st.joined)-1].id == cluster.MirrorMember
 	}
-	// If kcoord has lost its history, the mirror's member is the only sign that old commits come from the mirror.
+	// If kcoord has lost its history, a join of the mirror's temporary member is the only sign that old commits come from the
+	// mirror.
 	mayBeMirrors := g.lastJoinWasMirrors && !s.hasCaughtUp
 	if !g.isCopy && !st.isQuiet && !mayBeMirrors {
 		s.out.add(st.events)

@@ -20,13 +20,14 @@ import (
 const (
 	sourceLog, sourcePoll = history.BrokerLog, history.BrokerPoll
 
-	// refreshInterval is the time between two questions for the leaders. A deposed one gives no error.
+	// refreshInterval is the time between two lookups of the partitions' leaders. They are needed because a deposed leader
+	// returns no error.
 	refreshInterval = 10 * time.Second
-	// maxUndecided is how long a watcher that has never read the log tries that before it polls.
+	// maxUndecided is how long a watcher that has never read the log keeps trying to read it, before it polls instead.
 	maxUndecided = 10 * time.Second
 )
 
-// errNoRecords is no fault in a new cluster. But some services keep their offsets elsewhere.
+// errNoRecords is normal in a new cluster. It also occurs with services that keep their offsets elsewhere.
 var errNoRecords = errors.New("the brokers have no records in __consumer_offsets")
 
 // errFewerPartitions is a stale answer, because a topic never loses partitions.
@@ -40,7 +41,7 @@ func isLasting(err error) bool {
 		errors.Is(err, errNoRecords) || errors.Is(err, errStalled) || errors.Is(err, cluster.ErrBehindKcoord)
 }
 
-// refresh finds the leaders, and chooses the source.
+// refresh finds the leaders of __consumer_offsets, and chooses between reading that log and polling.
 func (s *session) refresh(ctx context.Context) error {
 	topic, err := s.open(ctx)
 	s.began = cmp.Or(s.began, time.Now())
@@ -85,7 +86,8 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 			byLeader[leader] = append(byLeader[leader], &topiclog.Part{Partition: p})
 		}
 	}
-	// Perhaps only some brokers have a sidecar. The source must not depend on which one is asked first.
+	// Perhaps only some brokers have a sidecar. The choice between the log and polls must not depend on which broker is asked
+	// first.
 	asksAll, hasRecords := s.hasMetKcoord(), false
 	for _, parts := range byLeader {
 		topic.Tail(ctx, s.o.Brokers, parts)
@@ -148,7 +150,8 @@ func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
 	return s.storeProgress(ctx)
 }
 
-// leaveDeletedLog records the loss of all groups.
+// leaveDeletedLog records that the brokers have lost all groups because __consumer_offsets was deleted, and forgets the positions
+// in that log.
 func (s *session) leaveDeletedLog(ctx context.Context) error {
 	s.o.Log.Warn().Msg("__consumer_offsets was deleted and created again, so the brokers have lost their groups: see kcoord groups deleted")
 	s.locked(s.loseAll)
@@ -171,7 +174,8 @@ func (s *session) forgetPolled() {
 	}
 }
 
-// leaveLog forgets the positions. A later read of the log must not repeat the events up to now.
+// leaveLog forgets the positions in the log. It remembers the time up to which the watcher has read, so that a later read of the
+// log repeats no events.
 //
 // REQUIRES: mu held.
 func (s *session) leaveLog() {

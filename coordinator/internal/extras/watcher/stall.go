@@ -12,10 +12,12 @@ import (
 )
 
 const (
-	// The watcher polls after maxDisagreements of a partition, if each follows the previous one within disagreementMemory.
+	// The watcher switches to polls after a partition has disagreed with its coordinator maxDisagreements times, each within
+	// disagreementMemory of the previous time.
 	maxDisagreements   = 3
 	disagreementMemory = 10 * time.Minute
-	// A return to the log reads all of it. So the time before the next attempt doubles with each stall, within these limits.
+	// Returning from polls to the log means reading the whole log. So the time before the next attempt doubles with each stall,
+	// within these limits.
 	minStall, maxStall = 30 * time.Second, time.Hour
 )
 
@@ -24,8 +26,8 @@ var (
 	errDisagrees = errors.New("it repeatedly differs from the coordinators")
 )
 
-// health has the signs that a partition does not show its coordinator's state. The sweeper changes it too, so even the session's
-// goroutine needs the lock for it.
+// health tracks the signs that a partition's log does not reflect its coordinator's state. The sweeper changes it too, so even
+// the session's goroutine needs the lock for it.
 type health struct {
 	isSuspect     bool // its groups are compared soon
 	failingSince  time.Time
@@ -35,8 +37,8 @@ type health struct {
 	stalled       error // why the watcher must poll
 }
 
-// stall says why and where the watcher last left a log that the account may read: a partition kept failing, or kept disagreeing with
-// its coordinator.
+// stall records why and where the watcher last gave up on the log although it had the right to read it: a partition kept failing,
+// or kept disagreeing with its coordinator.
 type stall struct {
 	reason    error // nil after the return to the log
 	topicID   [16]byte
@@ -46,8 +48,8 @@ type stall struct {
 	pause     time.Duration // before the next attempt to read the log
 }
 
-// noteDisagreement counts a correction if its difference is newer than the previous one. So one loss counts once, however
-// many groups it affects.
+// noteDisagreement counts that a partition's log has disagreed with its coordinator, unless the difference may be as old as the
+// previous one. So one loss of records counts once, however many groups it affects.
 //
 // REQUIRES: mu held.
 func (s *session) noteDisagreement(c *comparison, g *group) {
@@ -125,7 +127,8 @@ func (s *session) pollIfStalled(ctx context.Context) error {
 	return s.usePolls(ctx, found.reason)
 }
 
-// isOver reports whether the log is worth another attempt: it must get past the place of the stall.
+// isOver reports whether the watcher should try the log again. That requires a test read to get past the position at which it
+// stalled.
 func (t stall) isOver(ctx context.Context, b Brokers, topic topiclog.Topic) bool {
 	switch {
 	case time.Since(t.began) < t.pause, topic.Partitions == 0:

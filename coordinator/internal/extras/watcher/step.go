@@ -22,7 +22,8 @@ type step struct {
 	isRecent bool
 	// isQuiet means that the step changes the copy without events, for example because the history already has them.
 	isQuiet bool
-	// mayLackPast means that earlier records of the group may be missing. So an unknown offset may not be new.
+	// mayLackPast means that earlier records of the group may be missing. So an offset that the watcher sees for the first time
+	// may have existed before.
 	mayLackPast bool
 	// mayBeMember means that a member may have sent the commit, although the group has none now.
 	mayBeMember bool
@@ -139,7 +140,8 @@ func (s *step) deletion() {
 	}
 }
 
-// commit applies the entries. A batch of the broker can mix the commits of several members, so it divides them by reader.
+// commit applies the entries. One record batch of the broker can mix the commits of several members, so commit groups the entries
+// by the member that reads their partition.
 func (s *step) commit() {
 	g, entries := s.g, s.entries
 	for i := range entries {
@@ -174,7 +176,7 @@ func (s *step) commit() {
 	}
 }
 
-// addTopicIDs lets the entries and the group complete each other's topic ids. See also session.identifyTopics.
+// addTopicIDs copies topic ids between the entries and the group, to whichever side lacks them. See also session.identifyTopics.
 func (s *step) addTopicIDs() {
 	for i := range s.entries {
 		e := &s.entries[i]
@@ -185,8 +187,9 @@ func (s *step) addTopicIDs() {
 	}
 }
 
-// The log names no senders, so commits to a group without members get one of these made-up client ids. A change between them looks
-// like a new client: consumers commit the leader epoch of their records, and most tools do not.
+// The log does not say who sent a commit. So commits to a group without members get one of these made-up client ids. A change
+// from one id to another looks like a new client, because consumers commit the leader epoch of their records, and most tools do
+// not.
 const withEpochs, withoutEpochs, inTransaction = "with leader epochs", "without leader epochs", "in a transaction"
 
 // commitOutside applies a commit to a group without members.
@@ -208,9 +211,9 @@ func (s *step) commitOutside(entries []entry) {
 // maxPause is the longest time between two commits of a running consumer. It is Flink's default timeout for a checkpoint.
 const maxPause = 10 * time.Minute
 
-// streak returns the number of a commit's streak: a series of commits that look like the work of one running consumer. history.Habit
-// tells senders apart by their connection, which the log does not name, so this number replaces it. A rewind, a jump, a long pause
-// or the erasure of metadata begins a new streak.
+// streak returns the number of a commit's streak, which is a series of commits that look like the work of one running consumer.
+// history.Habit tells senders apart by their connection. The log does not show connections, so this number takes their place. A
+// rewind, a jump, a long pause or the erasure of metadata begins a new streak.
 func (s *step) streak(entries []entry) (streak uint8) {
 	for i := range entries {
 		_, o := s.g.find(entries[i].topic, entries[i].partition)

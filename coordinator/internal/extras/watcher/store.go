@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// A sample of old records costs sampleCost times as much as reading their offsets, so a large log gets fewer samples. The
-	// first sampleBudget offsets are free.
+	// These constants limit the samples that the watcher takes while it reads old records, so that a large log gets fewer of
+	// them. Sampling an offset costs sampleCost times as much as reading one. The first sampleBudget offsets are free.
 	sampleCost   = 64
 	sampleBudget = 200_000 * sampleCost
 )
@@ -30,7 +30,8 @@ type progress struct {
 	source    history.Source
 	topicID   [16]byte   // of __consumer_offsets
 	positions []position // the stored groups have all earlier records
-	// An earlier read of the log has written the events up to readUntil. The latest event of a poll has the time polledUntil.
+	// An earlier read of the log has already written the events up to the time readUntil. polledUntil is the time of the latest
+	// event from a poll.
 	readUntil, polledUntil millis
 }
 
@@ -70,15 +71,16 @@ func (o *outbox) batch(shard int) *historystore.Batch {
 	return o.batches[shard]
 }
 
-// sampleBacklog takes a sample before it applies an old record with the time at. Rounds sample only the latest state, so the history
-// would otherwise lack the time during which the watcher was behind.
+// sampleBacklog samples a group before the watcher applies an old record with the time at. The periodic rounds sample only the
+// latest state, so the history would otherwise lack the period in which the watcher was behind.
 func (s *session) sampleBacklog(g *group, at millis) {
 	if age := s.now.since(at); age > recent && s.out.budget > 0 && at.since(g.sampled) >= s.o.History.MinSpacing(age) && at > g.latest+1 {
 		s.out.budget -= sampleCost * s.sample(g)
 	}
 }
 
-// sample adds a sample of a group unless it has one, or its offsets are doubted. It returns the number of offsets.
+// sample adds a sample of a group, and returns the number of its offsets. It does nothing if the group's current state is already
+// sampled, or if the log may have lost some of its commits.
 func (s *session) sample(g *group) int {
 	if g.sampled >= g.latest || g.lostSince > 0 {
 		return 0
@@ -185,7 +187,8 @@ func (s *session) checkpoint(ctx context.Context, p *partition) error {
 	return s.storeProgress(ctx)
 }
 
-// load reads the stored state. If a record is unreadable, the watcher reads the log again, without events up to now.
+// load reads the stored state. If a record is unreadable, the watcher reads the broker's log again, and writes no events for the
+// changes up to now.
 func (s *session) load(ctx context.Context) error {
 	var damage error
 	for i := range s.groups {
@@ -278,8 +281,9 @@ func (g *group) weight() int {
 	return 1 + size/smallGroup
 }
 
-// round stores the changed groups with a sample, a few in each tick. Ordinary commits have no events, so no flush stores them
-// earlier. At its end, it stores the positions that the partitions had at its start.
+// round is a periodic pass that stores each changed group together with a sample, a few groups in each tick. Ordinary commits
+// produce no events, so no flush stores them earlier. When a round ends, it stores the positions that the partitions had when it
+// began.
 type round struct {
 	isRunning bool
 	groups    []*group   // those that remain
@@ -354,8 +358,8 @@ func (s *session) continueRound(ctx context.Context, most int, withSamples bool)
 	return s.storeProgress(ctx)
 }
 
-// isSettled reports whether a deleted group can be forgotten. That requires that no start reads its records again, because it would
-// repeat their events.
+// isSettled reports whether a deleted group can be forgotten. That is safe only if no later start will read the group's records
+// again, because such a start would repeat their events.
 func (s *session) isSettled(g *group) bool {
 	wasNeverStored := !g.isStored && g.through == (topiclog.Position{})
 	if g.partition == polled || wasNeverStored {

@@ -24,8 +24,8 @@ const (
 // the session only under the lock.
 type sweeper struct {
 	s *session
-	// urgent has the groups of suspect partitions, and those that only the broker's list or only the watcher has. ordinary has the
-	// remaining groups of the current sweep.
+	// urgent lists the groups of partitions whose copies may be wrong, and the groups that only one side knows: the broker's list
+	// or the watcher. ordinary lists the remaining groups of the current sweep.
 	urgent, ordinary []string
 	sweepAt, listAt  time.Time // the earliest times of the next sweep, and the next list of all groups
 }
@@ -46,7 +46,8 @@ func (w *sweeper) run(ctx context.Context) {
 	}
 }
 
-// isComparable reports whether a comparison would not have to wait for the log.
+// isComparable reports whether the watcher has caught up with a partition, so that its groups can be compared without waiting for
+// the log.
 func (p *partition) isComparable() bool { return p.err == nil && p.isCurrent() }
 
 func (w *sweeper) isSweepDue() bool { return len(w.ordinary) == 0 && !time.Now().Before(w.sweepAt) }
@@ -61,7 +62,7 @@ func (w *sweeper) isListDue() bool {
 	return slices.ContainsFunc(w.s.partitions, func(p *partition) bool { return p.isComparable() && (p.isSuspect || w.isSweepDue()) })
 }
 
-// plan fills the queues. The list only selects groups, so an incomplete one causes no event.
+// plan fills the queues of groups to compare. The broker's list only selects these groups, so an incomplete list causes no event.
 func (w *sweeper) plan(ctx context.Context) {
 	unmatched, total, err := w.list(ctx)
 	w.listAt = time.Now().Add(max(pollInterval, time.Duration(total)*listPause))
@@ -108,7 +109,8 @@ func (w *sweeper) list(ctx context.Context) (ids map[string]bool, total int, err
 	return ids, total, err
 }
 
-// compare skips the groups whose partitions cannot be read. After a failure, a partition is suspect, so a later round tries again.
+// compare compares groups with their coordinators. It skips those whose partition cannot be read. After a failure it marks the
+// partition as suspect, so that a later round tries again.
 func (w *sweeper) compare(ctx context.Context, ids []string) {
 	s := w.s
 	s.locked(func() {

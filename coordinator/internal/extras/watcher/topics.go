@@ -15,7 +15,8 @@ import (
 )
 
 // Brokers before Kafka 4.2 store no topic ids with offsets. They delete the offsets of a deleted topic, so a current offset
-// belongs to the topic that exists now. The catalog may be some seconds old, so a recent commit gets an id only from a new answer.
+// belongs to the topic that exists now. kcoord's catalog of topics may be some seconds old, so the watcher asks the brokers for
+// the topic id of a recent commit.
 
 // topicFact is the brokers' answer about a topic.
 type topicFact struct {
@@ -48,7 +49,7 @@ func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
 // hiddenPause is the time between two questions about a topic that the account may not describe. Brokers log each denial.
 const hiddenPause = 10 * time.Minute
 
-// askTopicUnlessHidden is like askTopic, but repeats a recent denial. Any goroutine may call it.
+// askTopicUnlessHidden is like askTopic, but returns a recent denial again without asking. Any goroutine may call it.
 func (w *Watcher) askTopicUnlessHidden(ctx context.Context, name string) topicFact {
 	known, _ := w.hiddenTopics.Load(name)
 	if fact, isHidden := known.(topicFact); isHidden && time.Since(fact.at) < hiddenPause {
@@ -77,7 +78,7 @@ func (s *session) findTopic(ctx context.Context, name string, at time.Time) topi
 	return fact
 }
 
-// findTopicID returns the id that a topic has had after a time, or zero.
+// findTopicID returns a topic's id from an answer that is newer than the given time, or zero.
 //
 // REQUIRES: mu held. It releases the lock while it asks the brokers.
 func (s *session) findTopicID(ctx context.Context, name string, at time.Time) (id [16]byte) {
@@ -98,8 +99,8 @@ func (s *session) findTopicID(ctx context.Context, name string, at time.Time) (i
 	return fact.id
 }
 
-// identifyTopics adds the topic ids to the entries of a recent step, which the watcher has got at a time. It asks the brokers
-// only if the group has no id for the topic, or another one than the catalog.
+// identifyTopics adds the topic ids to the entries of a recent step. The argument at is when the watcher received the step. It
+// asks the brokers only if the group has no id for the topic, or if its id differs from the catalog's.
 //
 // REQUIRES: mu held. See findTopicID.
 func (s *session) identifyTopics(ctx context.Context, st *step, at time.Time) {
@@ -140,7 +141,7 @@ func (s *session) removeRecreated(ctx context.Context, st *step, polled []cluste
 	}
 }
 
-// lacksID reports whether the brokers show an id that a group's topic does not have.
+// lacksID reports whether a group has no id for one of its topics, although the catalog has one.
 func (s *session) lacksID(t topicOffsets) bool {
 	if t.id != [16]byte{} {
 		return false
@@ -151,7 +152,7 @@ func (s *session) lacksID(t topicOffsets) bool {
 
 func (s *session) lacksTopicIDs(g *group) bool { return slices.ContainsFunc(g.topics, s.lacksID) }
 
-// addTopicIDs completes the ids of a group that is current.
+// addTopicIDs fills in the missing topic ids of a group that is up to date.
 //
 // REQUIRES: mu held. See findTopicID.
 func (s *session) addTopicIDs(ctx context.Context, g *group) {
@@ -165,8 +166,9 @@ func (s *session) addTopicIDs(ctx context.Context, g *group) {
 	}
 }
 
-// learnTopicIDs completes the ids of all groups when the session has caught up. Earlier records get no id, because their topic
-// may have been created again before kcoord started. The catalog is new enough for a group without recent changes.
+// learnTopicIDs fills in the topic ids of all groups once the session has caught up with the log. Earlier records get no id,
+// because their topic may have been recreated before kcoord started. For a group without recent changes, the ids in the catalog
+// are new enough.
 func (s *session) learnTopicIDs(ctx context.Context) {
 	if s.hasCaughtUp || s.currentAt().IsZero() {
 		return
@@ -196,7 +198,8 @@ func (s *session) addListedIDs(g *group) {
 	}
 }
 
-// followCatalog lets consumer groups find their readers again after a change of the catalog. Their assignments have only ids.
+// followCatalog makes consumer groups link their offsets to their members again after the catalog has changed. Their assignments
+// identify topics only by id.
 func (s *session) followCatalog() {
 	if s.catalog == s.o.Catalog() {
 		return

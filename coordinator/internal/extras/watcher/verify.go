@@ -85,8 +85,9 @@ const (
 	withMembers scope = true  // for all
 )
 
-// compareGroups corrects the copies of some groups, and returns the comparisons that have no result. It runs beside the
-// session, so that a slow coordinator does not delay the log. While the watcher polls, its first wait does all the work.
+// compareGroups corrects the watcher's copies of some groups, and returns the comparisons that have failed. It runs outside the
+// session's goroutine, so that a slow coordinator does not delay the log. If the watcher is polling, the first call of afterSync
+// already does all the work.
 func (w *Watcher) compareGroups(ctx context.Context, ids []string, sc scope) (failed []*comparison, err error) {
 	var all []*comparison
 	if err := w.afterSync(ctx, ids, func(s *session) { all = s.beginComparisons(ids) }); err != nil || len(all) == 0 {
@@ -119,7 +120,8 @@ func (w *Watcher) confirm(ctx context.Context, suspects []*comparison) error {
 	})
 }
 
-// afterSync is Sync for several groups. See waiter.then. After an error, the function may still run.
+// afterSync is like Sync for several groups, and runs the function then at the end of the wait: see waiter.then. That function
+// may still run after afterSync has returned an error.
 func (w *Watcher) afterSync(ctx context.Context, ids []string, then func(*session)) error {
 	return w.await(ctx, &waiter{groups: ids, then: then})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// isListed reports whether a group is the broker's, as far as its records show that.
+// isListed reports whether a group exists and belongs to the broker, judging by its records.
 func (g *group) isListed() bool { return g.exists() && !g.isCopy && !g.wasOwn }
 
 func (g *group) hasHiddenMembers() bool { return g.hidesMembers && g.partition == polled }
@@ -42,7 +42,7 @@ func (w *Watcher) Find(id string) (found lag.Scanned, exists bool) {
 	return found, exists
 }
 
-// FindAny returns any group that is wanted. It calls isWanted under the watcher's lock.
+// FindAny returns one group for which isWanted returns true. It calls isWanted under the watcher's lock.
 func (w *Watcher) FindAny(isWanted func(id string) bool) (id string, isFound bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
@@ -72,7 +72,7 @@ func (s *session) isPollCurrent() bool {
 	return !s.polledAt.IsZero() && time.Since(s.polledAt) <= maxAge+(pollFactor+2)*s.pollTook
 }
 
-// Reader returns the client of the member that has a partition, or empty strings.
+// Reader returns the client id and the host of the member that is assigned a partition, or empty strings.
 func (w *Watcher) Reader(id, topic string, partition int32) (clientID, host string) {
 	if w == nil {
 		return "", ""

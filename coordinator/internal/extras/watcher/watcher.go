@@ -54,7 +54,8 @@ type Watcher struct {
 
 	hiddenTopics sync.Map // topicFact by name
 
-	// Only the watcher's own goroutine changes the session, so it reads it without the lock. The exception is health.
+	// Only the watcher's own goroutine changes the session, so that goroutine reads it without the lock. The exception is the
+	// health of a partition, which the sweeper changes too.
 	mu       sync.RWMutex
 	session  *session // nil while the state is loaded
 	problem  error    // why there is no session
@@ -92,7 +93,8 @@ func Start(o Options) *Watcher {
 
 var errStarting = errors.New("kcoord has not read the broker's groups yet")
 
-// Close stores the state for a short time, so that the next start has little to read again. Call it before the shards close.
+// Close stops the watcher. It spends a short time storing the state, so that the next start has little to read again. Call it
+// before the shards close.
 func (w *Watcher) Close() {
 	if w != nil {
 		w.stop()
@@ -140,11 +142,11 @@ func (w *Watcher) Sync(ctx context.Context, group string) error {
 	return w.afterSync(ctx, []string{group}, nil)
 }
 
-// SyncAll is Sync for all groups. It does not wait for a poll of many groups.
+// SyncAll is like Sync, for all groups. If the watcher polls and there are many groups, SyncAll does not wait for a poll.
 func (w *Watcher) SyncAll(ctx context.Context) error { return w.await(ctx, &waiter{isForAll: true}) }
 
-// Save makes the watcher's copy of a group durable, and returns its offsets. Ordinary commits otherwise wait for the next round,
-// and after a crash no poll could find the offsets of a deleted group.
+// Save makes the watcher's copy of a group durable, and returns its offsets. Otherwise ordinary commits are stored only
+// periodically. After a crash, no poll could recover those commits if the group had been deleted.
 func (w *Watcher) Save(ctx context.Context, group string) ([]history.Change, error) {
 	var offsets []history.Change
 	err := w.afterSync(ctx, []string{group}, func(s *session) {
@@ -172,7 +174,8 @@ func (w *Watcher) SyncGivenBack(ctx context.Context, group string) error {
 	})
 }
 
-// Taken is Sync for a group that kcoord now has for good. The watcher forgets it, even if the broker writes no further record.
+// Taken is like Sync, for a group that kcoord has finished taking over from the broker. The watcher forgets the group, even if
+// the broker writes no further record.
 func (w *Watcher) Taken(ctx context.Context, group string) error {
 	return w.afterSync(ctx, []string{group}, func(s *session) {
 		if g := s.find(group); g != nil {

@@ -158,8 +158,8 @@ func (c *Comparison) RetireProducers(reason string) error {
 	return nil
 }
 
-// Run releases the waiting transactions when the brokers have answered. Then it resolves frozen transactions
-// and follows missing partitions until the context ends.
+// Run releases the waiting transactions when the brokers have answered. Then, until the context ends, it resolves the restored
+// transactions that still wait for their partitions, and watches for missing partitions to return.
 func (c *Comparison) Run(ctx context.Context) {
 	if !c.known.Load() && !c.awaitBrokers(ctx) {
 		return

@@ -19,14 +19,16 @@ type InDoubt struct {
 	TransactionalID string // empty if the log lacks the producer id
 	Producer        txn.Producer
 	Topics          txn.Topics
-	// MayBeCommit is true if the log had a commit for one of the partitions, or if another partition may have its marker.
+	// MayBeCommit is true if the log had a commit for one of the partitions, or if another partition may already have received
+	// the transaction's marker.
 	MayBeCommit bool
 }
 
 // Search is what the brokers show after a restore.
 type Search struct {
-	// Suspects has the open transactions of producer ids that kcoord does not serve, unless they have unwritten markers.
-	// A suspect is in doubt if no coordinator knows it, for example because its id was created after the backup.
+	// Suspects contains the open transactions of producer ids that kcoord does not serve, except those for which kcoord has
+	// stored markers to write later. A suspect is in doubt if no coordinator knows it, for example because its transactional id
+	// was created after the backup.
 	Suspects map[txn.ProducerID]InDoubt
 	// Unavailable lists the partitions that could not be searched. They may have further suspects.
 	Unavailable txn.Topics
@@ -45,8 +47,9 @@ func (c *Comparison) InDoubt() (all []InDoubt) {
 	return all
 }
 
-// SearchDoubts forgets the transactions in doubt that were ended with other tools. It also returns the suspects of a restored log,
-// from each start until ConfirmDoubts ends the search. If there is nothing to do, it asks no broker.
+// SearchDoubts forgets the transactions in doubt that other tools have ended. For a restored log, it also returns the open
+// transactions that may be in doubt (see Search.Suspects). That search begins at each start, and lasts until ConfirmDoubts ends
+// it. If there is nothing to do, SearchDoubts asks no broker.
 func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
 	if c.hasSearched.Load() && len(c.unwritten.all(markerInDoubt)) == 0 {
 		return Search{}, nil
@@ -82,14 +85,15 @@ func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]InDoubt {
 	return suspects
 }
 
-// serves reports whether the producer id of a transactional id can be used. It loads the id, which retires a restored one.
+// serves reports whether the producer id of a transactional id can be used. It loads the transactional id, which retires the
+// producer id if it comes from before a restore.
 func (c *Comparison) serves(id string) bool {
 	x, err := c.explain(id)
 	return err == nil && !x.Producer.Epoch.Fences()
 }
 
-// mayHaveMarker reports whether a partition has seen a later epoch than an open transaction. That transaction was then decided, but
-// brokers do not say how. The markers of a retired producer id do not count.
+// mayHaveMarker reports whether some partition has seen a later producer epoch than that of an open transaction. If so, the
+// transaction was decided, but the brokers do not say how. The markers of a retired producer id do not count.
 func mayHaveMarker(seen []marker.PartitionState) bool {
 	earliestOpen, latest := txn.Epoch(math.MaxInt16), state.NoEpoch
 	for _, p := range seen {
@@ -103,8 +107,8 @@ func mayHaveMarker(seen []marker.PartitionState) bool {
 	return earliestOpen < latest
 }
 
-// ConfirmDoubts stores the suspects that no coordinator knows. isComplete ends the search: all partitions have answered, and
-// a coordinator knows each other suspect.
+// ConfirmDoubts stores open transactions that no coordinator knows as being in doubt. Pass isComplete to end the search, once all
+// partitions have answered and a coordinator knows each of the other suspects.
 func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
@@ -143,7 +147,7 @@ func (x InDoubt) unwrittenMarker(s state.Status) unwrittenMarker {
 	}
 }
 
-// MayHoldCommit reports whether one of the partitions is in doubt, and a part of its transaction may be committed.
+// MayHoldCommit reports whether one of the partitions holds a transaction in doubt that may already be partly committed.
 func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
 	return slices.ContainsFunc(c.unwritten.of(id), func(m unwrittenMarker) bool {
 		return m.Kind == markerInDoubt && m.mayBeCommit() && len(m.Topics.Within(topics)) > 0

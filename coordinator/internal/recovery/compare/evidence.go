@@ -16,7 +16,7 @@ type evidence struct {
 	unseen txn.Topics
 	// missing are the partitions of the logged transaction that the brokers did not list.
 	missing txn.Topics
-	// unmarked are the partitions that still get the marker of an earlier transaction.
+	// unmarked are the partitions that still await the marker of an earlier transaction.
 	unmarked txn.Topics
 }
 
@@ -42,10 +42,10 @@ func (e *evidence) latestEpoch() txn.Epoch {
 	return latest
 }
 
-// provesRestore reports whether a partition has seen an epoch that this log cannot have used.
+// provesRestore reports whether a partition has seen a producer epoch that this log cannot have used.
 //
-// The markers of an abort of version 1 may have the next epoch, and a downgrade removes that fact from the record. So
-// the next epoch proves nothing unless it has records.
+// In transaction version 1, the markers of an abort may carry the next epoch, and a downgrade removes that fact from the logged
+// record. So the next epoch proves a restore only if the partition has records with it.
 func (e *evidence) provesRestore() bool {
 	mayBeAbort := e.logged.Version == 0 && e.status() != state.Empty
 	return e.some(func(p marker.PartitionState) bool {
@@ -58,7 +58,7 @@ func (e *evidence) endedEpoch() bool {
 	return e.status().Aborted() && e.latestEpoch() > e.logged.Latest && !e.provesRestore()
 }
 
-// suggestsRestore reports whether the log may lack transactions of this producer. Without provesRestore, that says
+// suggestsRestore reports whether the log may lack transactions of this producer. Unless provesRestore is also true, that says
 // nothing about other producers.
 func (e *evidence) suggestsRestore() bool {
 	if e.latestEpoch() > e.logged.Latest {
@@ -74,8 +74,8 @@ func (e *evidence) wasExamined() bool {
 	return e.logged.Producer.Epoch.Fences() && e.status() != state.Empty
 }
 
-// unlogged returns the partitions that have an open transaction, and are not part of the logged one. If the log is
-// complete, their records arrived after their marker.
+// unlogged returns the partitions that have an open transaction of the producer, but are not part of its logged transaction. If
+// the log is complete, their open records have arrived after their marker.
 func (e *evidence) unlogged() txn.Topics {
 	var topics []txn.Topic
 	for _, p := range e.seen {

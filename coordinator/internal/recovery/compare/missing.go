@@ -21,8 +21,9 @@ const (
 	maxLookupPause  = 25 * time.Second
 )
 
-// markerRetention limits how long a partition may be missing. If it returns later, an acknowledged commit can be aborted in it.
-// So this is no setting, and much longer than any outage.
+// markerRetention is how long kcoord keeps the marker for a partition that the brokers no longer list. If the partition returns
+// after that time, an acknowledged commit can be aborted in it. So this time is not configurable, and is much longer than any
+// outage.
 const markerRetention = 30 * 24 * time.Hour
 
 // VanishedTopics knows the topics that the brokers no longer list.
@@ -31,7 +32,8 @@ type VanishedTopics interface {
 	SawDeletion(name string) bool
 }
 
-// NoteMissing stores the markers that a report gives up. It must succeed before the shard gets the report.
+// NoteMissing stores the markers that could not be written because the brokers no longer list their partitions, as reported in r.
+// It must succeed before the shard gets that report.
 func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopics) error {
 	x, err := c.explain(r.TransactionalID)
 	status, _ := state.StatusOf(x.Status)
@@ -56,7 +58,7 @@ func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopic
 	return c.unwritten.put(mayReturn, m.as(markerDue, deleted))
 }
 
-// UnwrittenMarkers returns the missing partitions that still need markers of a transactional id.
+// UnwrittenMarkers returns the partitions that still need markers of a transactional id, but that the brokers no longer list.
 func (c *Comparison) UnwrittenMarkers(id string) []string {
 	var topics txn.Topics
 	for _, m := range c.unwritten.all(markerDue, markerRestored) {
@@ -71,7 +73,7 @@ func (c *Comparison) isOlder(m unwrittenMarker, age time.Duration) bool {
 	return c.o.Until(m.Since.Add(age), age) <= 0
 }
 
-// expireMarkers gives up old unwritten markers for the partitions that the brokers still do not list.
+// expireMarkers drops old stored markers if the brokers still do not list their partitions.
 func (c *Comparison) expireMarkers(routes map[string]marker.Route) error {
 	for _, m := range c.unwritten.all(markerDue, markerRestored) {
 		if !c.isOlder(m, markerRetention) {
@@ -96,8 +98,8 @@ func (c *Comparison) expireMarkers(routes map[string]marker.Route) error {
 	return nil
 }
 
-// AwaitsMarker reports whether one of the partitions still needs the marker of a producer's completed transaction. In that
-// case it is looked up soon. AwaitsMarker does not block.
+// AwaitsMarker reports whether one of the partitions still needs the marker of a producer's completed transaction. If so, it
+// triggers an early lookup of that partition. AwaitsMarker does not block.
 func (c *Comparison) AwaitsMarker(id txn.ProducerID, topics txn.Topics) bool {
 	awaits := len(c.unwritten.topicsOf(id, markerDue, markerRestored).Within(topics)) > 0
 	if awaits {
@@ -157,7 +159,8 @@ func (c *Comparison) markReturned(ctx context.Context) error {
 	return nil
 }
 
-// returnedMarkers returns the unwritten markers for the partitions that have a leader again, and no marker in flight.
+// returnedMarkers returns the unwritten markers whose partitions have a leader again. It skips partitions with a marker in
+// flight.
 func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenMarker, _ map[string]marker.Route, _ error) {
 	markers := c.unwritten.all(markerDue, markerRestored)
 	if len(markers) == 0 || c.o.Brokers == nil {
@@ -193,7 +196,8 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 		}
 		m.Topics = state.TopicsOf(led...)
 		if x.Producer.ID == m.Producer.ID {
-			// The logged transaction writes its own markers. It is a later one if an earlier release has led meanwhile.
+			// Leave out the partitions of the logged transaction, which writes its own markers. It can be a later transaction
+			// than this marker's if an earlier release has led meanwhile.
 			m.Topics = m.Topics.Without(x.Topics)
 		}
 		if len(m.Topics) > 0 {
@@ -203,9 +207,10 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 	return returned, routes, nil
 }
 
-// sendMarkers skips a new topic of the same name, which would refuse the producer's next sequence number after a marker.
-// Its partitions do not know the producer. An abort may have no records in a partition either. So a topic with the same id
-// still gets that marker, which fences late requests.
+// sendMarkers sends a stored marker to partitions that have returned. It skips a new topic of the same name, because after a
+// marker that topic would refuse the producer's next sequence number. A new topic shows in that its partitions do not know the
+// producer. But that also happens if an aborted transaction wrote no records there. So a topic with an unchanged id still gets an
+// abort marker, which fences late requests.
 func (c *Comparison) sendMarkers(m unwrittenMarker, survey marker.Survey, routes map[string]marker.Route) error {
 	known, _ := partitionsOf(survey.Producers[m.Producer.ID])
 	var replaced txn.Topics
@@ -227,7 +232,8 @@ func (c *Comparison) sendMarkers(m unwrittenMarker, survey marker.Survey, routes
 	return c.unwritten.put(m.as(markerSettled, replaced))
 }
 
-// judgeReturned gives partitions the verdict that they have missed after a restore.
+// judgeReturned handles partitions that were missing during the comparison after a restore, and have now returned. It decides for
+// each one whether it gets the marker, is in doubt, or needs nothing.
 func (c *Comparison) judgeReturned(m unwrittenMarker, survey marker.Survey) error {
 	e := evidence{
 		logged: txn.Explanation{Status: m.Status, Producer: m.Producer, Latest: m.Latest, Version: m.Version, Topics: m.Topics},
@@ -268,8 +274,8 @@ func (c *Comparison) TakeReport(req txn.Request) bool {
 	return false
 }
 
-// sentMarkers are the markers that the marker.Sender works on. The Sender has one job for each transactional id, so each marker
-// gets a name of its own.
+// sentMarkers are the markers that the marker.Sender is working on. The Sender runs one job for each transactional id, so each
+// marker is sent under a made-up id of its own.
 type sentMarkers struct {
 	mu     sync.Mutex
 	count  int

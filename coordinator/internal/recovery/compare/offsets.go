@@ -7,7 +7,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// holdingOffsets sets the field Commit if an unwritten marker belongs to a logged commit. It then holds back that commit's offsets.
+// holdingOffsets returns m with the field Commit set, if m belongs to a logged commit. Such a marker keeps the commit's offsets
+// from reaching the brokers until it is written.
 func (c *Comparison) holdingOffsets(m unwrittenMarker) (unwrittenMarker, error) {
 	if !m.isCommit() || len(m.Topics) == 0 {
 		return m, nil
@@ -19,8 +20,8 @@ func (c *Comparison) holdingOffsets(m unwrittenMarker) (unwrittenMarker, error) 
 	return m, err
 }
 
-// awaitedOutputs returns the partitions that must get an unwritten marker before the commit's offsets reach the
-// brokers. They count for transaction.max.timeout.ms, because a deleted topic would hold the offsets forever.
+// awaitedOutputs returns the partitions that must get a stored marker before the commit's offsets may reach the brokers. It
+// returns none after transaction.max.timeout.ms, because a deleted topic would hold the offsets back forever.
 func (c *Comparison) awaitedOutputs(m unwrittenMarker) txn.Topics {
 	if m.Commit == nil || m.Kind == markerInDoubt || c.isOlder(m, c.o.Config().MaxTimeout) {
 		return nil
@@ -28,7 +29,8 @@ func (c *Comparison) awaitedOutputs(m unwrittenMarker) txn.Topics {
 	return slices.DeleteFunc(slices.Clone(m.Topics), func(t txn.Topic) bool { return t.Name == txn.BrokerOffsetsTopic })
 }
 
-// UnmarkedCommit is a commit that lacks the markers of missing partitions.
+// UnmarkedCommit is a committed transaction whose markers are not all written, because the brokers no longer list some of its
+// partitions.
 type UnmarkedCommit struct {
 	txn.Committing
 	Partitions []string // such as "orders-0"
@@ -55,7 +57,8 @@ func (c *Comparison) MissingOutputs(a txn.Attempt) (partitions []string) {
 	return partitions
 }
 
-// holdsOwnOffsets reports whether an unwritten marker for the brokers' __consumer_offsets must still wait for the outputs.
+// holdsOwnOffsets reports whether a stored marker for the brokers' __consumer_offsets must wait, because the transaction's other
+// partitions still lack their markers.
 func (c *Comparison) holdsOwnOffsets(m unwrittenMarker) bool {
 	if m.Kind != markerDue || m.Commit == nil {
 		return false

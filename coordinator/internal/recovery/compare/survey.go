@@ -88,7 +88,8 @@ func (c *Comparison) loggedProducers() (all []txn.LoggedProducer, isComplete boo
 	return all, isComplete
 }
 
-// casesOf loads the ids that have an open transaction, or a later epoch at the brokers.
+// casesOf returns the evidence for each transactional id that has an open transaction, or whose producer has a later epoch at the
+// brokers than in the log.
 func (c *Comparison) casesOf(logged []txn.LoggedProducer, survey marker.Survey) (cases []*evidence, isComplete bool) {
 	isComplete = true
 	for _, l := range logged {
@@ -132,7 +133,7 @@ func latestCoordinatorEpoch(logged []txn.LoggedProducer, survey marker.Survey) i
 	return latest
 }
 
-// proveRestore describes the proof of a restore that left no note. It returns "" if there is none.
+// proveRestore describes the evidence for a restore that was not declared to kcoord. It returns "" if there is none.
 func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence, survey marker.Survey) string {
 	if c.o.Failover {
 		return ""
@@ -153,7 +154,8 @@ func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence
 	return ""
 }
 
-// resolve acts on the facts about one id. The result waits is true if the id stays frozen.
+// resolve acts on the evidence about one transactional id. The result waits is true if its transaction must keep waiting for an
+// answer of its partitions.
 func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err error) {
 	x := e.logged
 	switch unlogged := e.unlogged(); {
@@ -173,7 +175,8 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 	return false, err
 }
 
-// retireRestored first stores the partitions that get no marker now, because the id's record forgets them.
+// retireRestored retires the producer id of a restored transaction. It first stores the partitions that get no marker now,
+// because the transactional id's record will no longer list them.
 func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)

@@ -20,7 +20,8 @@ import (
 // unwrittenShard holds one record for each producer id with unwritten markers.
 const unwrittenShard = upgrade.LedgerShard - 8
 
-// unwrittenKey is the format of a key. It does not begin with a type of Kafka's records, so indexes treat the records as orphans.
+// unwrittenKey is the format of a key. It does not begin with one of Kafka's record types, so indexes assign the records to no
+// group or transactional id.
 const unwrittenKey = "kcoord.markers.%d"
 
 // unwrittenMarker is the marker of a completed transaction that some partitions have not got yet. It is stored as JSON.
@@ -41,7 +42,7 @@ type unwrittenMarker struct {
 	Since time.Time `json:"since,omitzero"`
 	// Commit identifies the commit whose offsets are held back. It is nil for an abort, and for topics that are known to be deleted.
 	Commit *txn.Committing `json:"commit,omitempty"`
-	// MayHaveMarker is true for a transaction in doubt if another partition may have its marker.
+	// MayHaveMarker is true for a transaction in doubt if another partition may already have received its marker.
 	MayHaveMarker bool `json:"mayHaveMarker,omitempty"`
 }
 
@@ -67,7 +68,8 @@ func (m unwrittenMarker) as(kind markerKind, topics txn.Topics) unwrittenMarker 
 	return m
 }
 
-// fencing returns a due marker with the highest epoch, like the markers of a retired producer id.
+// fencing returns a copy of m that is due to be written to the given partitions. It has the highest epoch, like the markers of a
+// retired producer id.
 func (m unwrittenMarker) fencing(topics txn.Topics) unwrittenMarker {
 	m.Latest, m.Version = math.MaxInt16, 0
 	return m.as(markerDue, topics)
@@ -147,7 +149,7 @@ func (l *unwrittenLog) all(kinds ...markerKind) []unwrittenMarker {
 	return slices.DeleteFunc(all, func(m unwrittenMarker) bool { return !slices.Contains(kinds, m.Kind) })
 }
 
-// put stores unwritten markers durably. In its partitions, each one replaces the earlier ones of its producer.
+// put stores unwritten markers durably. Each one replaces the earlier markers of its producer for the same partitions.
 func (l *unwrittenLog) put(markers ...unwrittenMarker) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()

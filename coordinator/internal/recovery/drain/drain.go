@@ -62,7 +62,8 @@ type Drainer struct {
 	isHolding atomic.Bool
 }
 
-// Open takes the proof of the previous coordinator. Call it before a shard opens. All drains end with the context.
+// Open returns a Drainer, and reads which producers the previous coordinator has recorded as having writes in flight (see proof).
+// Call it before a shard opens. All drains end with the context.
 func Open(closing context.Context, o Options) *Drainer {
 	d := &Drainer{o: o, closing: closing, hasOpened: make([]atomic.Bool, len(o.Shards))}
 	p, err := d.take()
@@ -74,7 +75,8 @@ func Open(closing context.Context, o Options) *Drainer {
 	return d
 }
 
-// Prepare passes the proof to a shard's first machine. Call it for each new machine.
+// Prepare passes the result of the previous coordinator's drain to a shard's state machine. Call it for each new machine; only
+// the first one of each shard gets that result.
 func (d *Drainer) Prepare(index int, m *txn.Machine) {
 	if isFirst := !d.hasOpened[index].Swap(true); isFirst && d.inherited != nil {
 		m.InheritWrites(d.inherited.unanswered)

@@ -15,7 +15,7 @@ import (
 // proofShard holds one record.
 const proofShard = upgrade.LedgerShard - 9
 
-// proofKey does not begin with a type of Kafka's records, so indexes treat the record as an orphan.
+// proofKey does not begin with one of Kafka's record types, so indexes assign the record to no group or transactional id.
 const proofKey = "kcoord.drain"
 
 // proof names the producers whose records may still arrive after a drain. It is stored as varints: the epoch, the number of
@@ -51,8 +51,8 @@ func recordOf(value []byte) storage.Record {
 	return storage.Record{Key: []byte(proofKey), Value: value, Time: time.Now()}
 }
 
-// take returns the stored proof, or nil. The raised epoch has already used it up. It is also deleted, without a sync,
-// because epochs can repeat after the loss of their file.
+// take returns the stored proof, or nil. The proof cannot count again, because the coordinator epoch has been raised since. take
+// still deletes it, without a sync, because epochs can repeat if the file that stores them is lost.
 func (d *Drainer) take() (p *proof, _ error) {
 	log, err := d.o.Backend.Open(proofShard, func(storage.Offset, error) {})
 	if err != nil {

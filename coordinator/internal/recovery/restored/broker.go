@@ -22,8 +22,8 @@ const (
 	onlyThere // only the broker serves streams groups and share groups
 )
 
-// groupAtBroker returns the sorted offsets of a group at the broker, unless the group is in use there. The clients of a
-// known bypass do not count as a use.
+// groupAtBroker returns the sorted offsets of a group at the broker, unless clients use the group there. If the mirror had
+// already found that clients bypass kcoord, groupAtBroker ignores them and returns the offsets.
 func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []cluster.Offset, _ use, err error) {
 	broker, err := c.coordinatorOf(ctx, name, c.mayBeMirrored(ctx, own))
 	if broker == nil {
@@ -50,8 +50,8 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownG
 	return there, unused, err
 }
 
-// mayBeMirrored reports whether the brokers may have a copy of a group although they list no __consumer_offsets, as after
-// their restart. A group without a note may have been copied after the backup.
+// mayBeMirrored reports whether the brokers may have a copy of a group even though they list no __consumer_offsets, which happens
+// after their restart. A group without a record of the mirror may still have been copied after the backup.
 func (c *Comparer) mayBeMirrored(ctx context.Context, own ownGroup) bool {
 	if c.Mirror.IsTurnedOff() {
 		return false
@@ -65,7 +65,8 @@ func (c *Comparer) mayBeMirrored(ctx context.Context, own ownGroup) bool {
 	return live == nil || errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
-// offsetsAtBroker returns the offsets from which consumers would continue. It fails if the broker hides a topic of own.
+// offsetsAtBroker returns the offsets from which consumers would continue at the broker. It fails if the broker hides one of the
+// topics in own, which lists kcoord's offsets.
 func offsetsAtBroker(ctx context.Context, broker kmsg.Requestor, id string, own []cluster.Offset, s cluster.Stability) ([]cluster.Offset, error) {
 	there, err := cluster.FetchGroup(ctx, broker, id, s)
 	if err != nil {

@@ -39,14 +39,15 @@ type Options struct {
 type Comparer struct {
 	Options
 
-	// These fields are by kind: see mayHaveNames.
+	// These fields are indexed by entity kind: see mayHaveNames.
 	hasNames [2]atomic.Bool
 	lackedAt [2]atomic.Pointer[time.Time]
 
 	warnedAt sync.Map // by message: a time.Time
 }
 
-// Around returns a Mover for the names of a kind. It leaves all other phases to moves.
+// Around returns a Mover for the groups or for the transactional ids. It handles this package's phases itself, and passes all
+// others to the argument moves.
 func (c *Comparer) Around(kind entity.Kind, moves ownership.Mover) ownership.Mover {
 	return mover{c, kind, moves}
 }
@@ -57,7 +58,7 @@ type mover struct {
 	moves ownership.Mover
 }
 
-// past is what a mark says about its name.
+// past is the state of a group or transactional id before the restore, as Mark has recorded it.
 type past struct {
 	wasMoving   bool
 	servedUntil time.Time
@@ -104,12 +105,13 @@ func (c *Comparer) warn(name entity.Name, err error, message string) {
 	}
 }
 
-// audit begins the line about a name that is not served as it was restored.
+// audit begins a log line about a group or transactional id that kcoord does not serve exactly as it was restored.
 func (c *Comparer) audit(level zerolog.Level, name entity.Name) *zerolog.Event {
 	return c.Log.WithLevel(level).Str("audit", "restore").Stringer("kind", name.Kind).Str("id", name.ID)
 }
 
-// uncompared says that the restored log counts for a name, although the broker has not answered.
+// uncompared warns that kcoord could not ask the broker about a group or transactional id, and so serves it as it was restored.
+// It returns kcoord as the owner.
 func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
 	c.warn(name, why, "kcoord cannot ask the broker about this restored "+name.Kind.String()+" and maybe others, and serves them as they were restored: run kcoord check")
 	return ownership.Kcoord
@@ -117,8 +119,9 @@ func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
 
 var errUnreadable = errors.New("it has records that cannot be read")
 
-// mayHaveNames returns false if the brokers have never had a name of a kind. A question about a name would make them create
-// their internal topic, which may never succeed. That answer is kept only briefly, because a broker may be starting.
+// mayHaveNames returns false if the brokers have never had a group, or a transactional id, depending on the kind. Asking them
+// about one would make them create their internal topic, which may never succeed. A false result is cached only briefly, because
+// a broker may be starting.
 func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, error) {
 	if c.hasNames[kind].Load() {
 		return true, nil
@@ -148,8 +151,8 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, er
 // requestTimeout limits each request to a broker. The driver repeats the whole phase.
 const requestTimeout = 10 * time.Second
 
-// coordinatorOf returns a name's coordinator, or nil if the brokers cannot have the name. With mustAsk, a missing
-// internal topic does not prove that.
+// coordinatorOf returns the broker's coordinator of a group or transactional id. It returns nil if the brokers lack their
+// internal topic, and so cannot have it. With mustAsk, it ignores that the topic is missing.
 func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name, mustAsk bool) (kmsg.Requestor, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -168,7 +171,8 @@ func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name, mustAsk 
 	return cluster.Broker(c.Owners.Cluster, found[0].NodeID).WithTimeout(requestTimeout), nil
 }
 
-// as returns a response with its type. A shard answers with another type if it cannot read the name.
+// as converts a shard's response to the type T. A shard answers with another type if it cannot read the group or transactional
+// id.
 func as[T any](resp any, err error) (T, error) {
 	typed, ok := resp.(T)
 	if err == nil && !ok {

@@ -25,7 +25,8 @@ import (
 // detailInUse is the detail of an event in the history.
 const detailInUse = "the broker had the group after a restore"
 
-// compareGroup returns the owner of a restored group. It first brings kcoord's records in line with that.
+// compareGroup decides and returns the owner of a restored group. Before it returns, it updates kcoord's records to match that
+// decision.
 func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (ownership.Owner, error) {
 	own, err := c.readGroup(name)
 	if err != nil || p.wasMoving && !own.Exists {
@@ -73,9 +74,10 @@ func (c *Comparer) readGroup(name entity.Name) (g ownGroup, err error) {
 	return g, err
 }
 
-// continueFrom stores those of the broker's offsets that are newer, and lets the mirror replace all that are not.
+// continueFrom stores the broker's offsets that are newer than the restored ones, and allows the mirror to replace the others.
 func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []cluster.Offset, p past) error {
-	// The offsets of a deleted topic must be gone first, or they would count, and the new ones might be deleted with them.
+	// Wait until the offsets of deleted topics are gone. Otherwise they would count in the comparison, and the new offsets might
+	// be deleted with them.
 	if err := c.AwaitTopics(group.SetOffsets{Changes: changesTo(there, nil)}); err != nil {
 		return err
 	}
@@ -98,8 +100,9 @@ func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []c
 	return err
 }
 
-// findNewer returns those of the broker's offsets that are newer than the restored ones. If mayReplace is false, the others
-// must count as a bypass. In doubt, the lower offset counts, because that skips no record.
+// findNewer returns the broker's offsets that are newer than the restored ones. If mayReplace is false, the mirror must treat the
+// broker's other offsets as those of a client that bypasses kcoord. In doubt, the lower offset wins, because that skips no
+// record.
 func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup, there []cluster.Offset, p past) (newer []cluster.Offset, mayReplace bool, err error) {
 	differing := slices.DeleteFunc(slices.Clone(there), func(o cluster.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
@@ -122,7 +125,8 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	isHigher := func(o cluster.Offset) bool {
 		return offsetIn(own.offsets, o) >= 0 && offsetIn(own.offsets, o) < o.Offset
 	}
-	// An offset that the group lacks counts too, because auto.offset.reset could skip records.
+	// Also take the broker's offset if the restored group has none for the partition, because auto.offset.reset could skip
+	// records.
 	skipNothing := slices.DeleteFunc(slices.Clone(differing), func(o cluster.Offset) bool {
 		return isHigher(o) || (isNotLower(o) && offsetIn(unnoted, o) < 0)
 	})

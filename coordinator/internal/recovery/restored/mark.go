@@ -13,14 +13,15 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// wasMoving is the Data of a mark that has replaced a phase in which kcoord did not serve the name.
+// wasMoving is the Data of a mark (see Mark) that has replaced an unfinished move, in a phase in which kcoord did not serve the
+// group or transactional id.
 const wasMoving = "moving"
 
-// latestPrefix precedes the time in the Data of a mark if the log is the latest one.
+// latestPrefix precedes the time in the Data of a mark (see Mark) if no newer log exists than the restored one.
 const latestPrefix = "latest "
 
-// servedUntil reads the Data of a mark for a name without a move: a time at which kcoord still served it. The zero value
-// means unknown.
+// servedUntil parses the Data of a mark (see Mark) for a group or transactional id that was not being moved. It returns a time at
+// which kcoord still served that group or id, or zero if none is known.
 func servedUntil(data []byte) (until time.Time) {
 	_ = until.UnmarshalText(bytes.TrimPrefix(data, []byte(latestPrefix)))
 	return until
@@ -29,8 +30,9 @@ func servedUntil(data []byte) (until time.Time) {
 // maxStep is the size in bytes from which marks are appended in several steps.
 const maxStep = 256 << 10
 
-// Mark logs the phase ownership.Restored for all names of a shard that is not open, and returns their number. The log is
-// complete up to the time until, which may be zero. The function prepare must succeed before the first mark is written.
+// Mark logs the phase ownership.Restored for each group or transactional id of a shard, and returns their number. These records
+// are called marks. The shard must not be open. The log is complete up to the time until, which may be zero. The function prepare
+// must succeed before the first mark is written.
 func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bool, prepare func() error) (names int, err error) {
 	durable := wait.NewDurable[storage.Offset]()
 	log, err := b.Open(shard, durable.Report)
@@ -65,7 +67,8 @@ func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bo
 	return len(all), durable.Await(context.Background(), end)
 }
 
-// namesOf returns the names that a log keeps from the broker, with the Data of their marks.
+// namesOf returns the groups or transactional ids that kcoord owns or is moving according to a log. It maps each one to the Data
+// for its mark.
 func namesOf(log storage.Log, served []byte) (map[string][]byte, error) {
 	all := map[string][]byte{}
 	err := log.Entities(func(id []byte, _ []storage.Located, _ bool) error {

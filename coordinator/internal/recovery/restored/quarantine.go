@@ -12,15 +12,15 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// quarantined is the phase of a restored name whose records cannot be read. It holds the name like ownership.Restored, but
-// does not count among the names that the driver compares at once.
+// quarantined is the phase of a restored group or transactional id whose records cannot be read. Like ownership.Restored, it
+// holds the requests. But it does not count toward the limit of concurrent comparisons.
 const quarantined ownership.Phase = "restored-quarantined"
 
 // A quarantine usually ends with a start of a newer release. While kcoord runs, it ends only if the record is removed, for
 // example because its transaction is aborted. So the pauses between two reads grow.
 const firstPause, maxPause = time.Second, time.Minute
 
-// awaitReadable returns when a name has left the quarantine.
+// awaitReadable waits until the records of a quarantined group or transactional id can be read.
 func (c *Comparer) awaitReadable(ctx context.Context, name entity.Name, isResumed bool) error {
 	err := errUnreadable
 	if isResumed {

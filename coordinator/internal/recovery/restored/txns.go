@@ -35,7 +35,8 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 	there, err := c.txnAtBroker(ctx, name, change != nil)
 	switch {
 	case isDenied(err), errors.Is(err, cluster.ErrUnsupported):
-		// No record can be skipped. A producer that the broker has is fenced, like all others.
+		// Keeping the id without a comparison cannot skip records. If the broker has a producer for it, that one is fenced like
+		// all others.
 		return c.uncompared(name, err), nil
 	case err != nil || there == nil:
 		return ownership.Kcoord, err
@@ -81,7 +82,8 @@ func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere b
 	return t, kerr.ErrorForCode(t.ErrorCode)
 }
 
-// isLeftOver reports whether the broker's id is as kcoord's take or a retirement has left it. A give-back raises its epoch.
+// isLeftOver reports whether a transactional id at the broker is still in the state in which kcoord left it, when it took the id
+// over or retired it. Giving the id back would have raised its epoch.
 func isLeftOver(there *brokersTxn, change []byte) bool {
 	if there.State == state.Empty.String() && int64(there.TimeoutMillis) == txn.RetiredTimeout.Milliseconds() {
 		return true
