@@ -40,10 +40,10 @@ func New(s Sender) *Client {
 	return &Client{Sender: s, overdue: shared.overdue, shared: shared}
 }
 
-// Coordinator sends a request to the broker that coordinates a name. It retries after a broken connection, and while
-// the response says that the coordinator has moved or is loading. So the request must be safe to repeat. Only a LeaveGroup
-// fails with ErrUnanswered instead, because a late one is not harmless. The caller checks all other error codes. The first
-// call makes the brokers create their internal topic.
+// Coordinator sends a request to the broker that coordinates a group or transactional id. It retries after a broken connection,
+// and while the response says that the coordinator has moved or is loading. So the request must be safe to repeat. The exception
+// is LeaveGroup: if it gets no response, it fails with ErrUnanswered, because a late LeaveGroup can do harm. The caller checks
+// all other error codes. The first call makes the brokers create their internal topic.
 func (c *Client) Coordinator(ctx context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error) {
 	return retry(ctx, func() (kmsg.Response, error) {
 		found, err := c.locate(ctx, name.Kind, []string{name.ID}, strict)
@@ -126,14 +126,16 @@ func (c *Client) Topic(ctx context.Context, name string) (t kmsg.MetadataRespons
 	return v.topic, v.live(), v.err()
 }
 
-// Locate returns the coordinators of names, in their order. It does not retry. A name has the error COORDINATOR_NOT_AVAILABLE
-// if the brokers' answers differ and the leader epochs do not decide, for example because the account may not describe them.
+// Locate returns the coordinator of each group or transactional id, in the order of ids. It does not retry. An id gets the error
+// COORDINATOR_NOT_AVAILABLE if the brokers' answers differ and the leader epochs do not show which answer is newer. That happens,
+// for example, if kcoord's account may not describe the internal topic.
 func (c *Client) Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error) {
 	return c.locate(ctx, kind, ids, lenient)
 }
 
-// Confirm fails if a broker may be deposed as the coordinator of any name of a kind. After a success, the broker's answers
-// include all that was acknowledged before the call. Confirm does not retry, and needs no right.
+// Confirm checks that a broker still coordinates all groups, or all transactional ids, that it claims to coordinate. It fails if
+// another broker may have taken over any of them. After a success, the broker's answers include all that was acknowledged before
+// the call. Confirm does not retry, and needs no ACL.
 func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) error {
 	first, err := c.viewAt(ctx, AnyBroker)
 	if err != nil {
@@ -156,7 +158,7 @@ func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) erro
 	return nil
 }
 
-// coordinators is one broker's answer for a list of names.
+// coordinators is one broker's answer to FindCoordinator for several groups or transactional ids.
 type coordinators = []kmsg.FindCoordinatorResponseCoordinator
 
 func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r rigor) (coordinators, error) {
@@ -169,7 +171,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 	case err != nil:
 		return nil, err
 	case len(first.brokers) == 1:
-		// This request may reach another broker than the one before, and that one may be deposed.
+		// This request may reach a different broker than the Metadata request did, and that broker's answer may be stale.
 		isOther := func(f kmsg.FindCoordinatorResponseCoordinator) bool {
 			return f.ErrorCode == 0 && f.NodeID != first.brokers[0].NodeID
 		}
@@ -211,7 +213,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 	return found, nil
 }
 
-// merge returns the coordinators on which all answers agree, and an error code for the other names.
+// merge returns the coordinator of each group or transactional id on which all answers agree, and an error code for the others.
 func merge(answers []coordinators) (found coordinators, isUnanimous bool) {
 	found, isUnanimous = slices.Clone(answers[0]), true
 	for _, other := range answers[1:] {
@@ -228,7 +230,7 @@ func unavailable(id string) kmsg.FindCoordinatorResponseCoordinator {
 	return kmsg.FindCoordinatorResponseCoordinator{Key: id, NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code}
 }
 
-// find asks one broker for the coordinators of names.
+// find asks one broker for the coordinators of some groups or transactional ids.
 func (c *Client) find(ctx context.Context, node int32, kind entity.Kind, ids []string) (coordinators, error) {
 	found := map[string]kmsg.FindCoordinatorResponseCoordinator{}
 	all := make(coordinators, len(ids))

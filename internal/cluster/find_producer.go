@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// FindProducer asks a broker once whether its partitions remember a producer. Each code is 0, UNKNOWN_PRODUCER_ID or
-// NOT_LEADER_OR_FOLLOWER. A partition is missing in the result if it cannot be asked.
+// FindProducer asks a broker once whether its partitions remember a producer id. It returns an error code for each partition: 0,
+// UNKNOWN_PRODUCER_ID or NOT_LEADER_OR_FOLLOWER. The result omits the partitions that it could not query.
 func (c *Client) FindProducer(ctx context.Context, broker int32, id int64, partitions []entity.TopicPartition) map[entity.TopicPartition]int16 {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	for _, t := range entity.ByTopic(partitions) {

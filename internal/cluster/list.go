@@ -54,7 +54,7 @@ func ListTransactions(ctx context.Context, b Brokers, req *kmsg.ListTransactions
 	return all, err
 }
 
-// ListRequest returns a request for all names of a kind.
+// ListRequest returns the request that lists all groups or all transactional ids.
 func ListRequest(kind entity.Kind) kmsg.Request {
 	if kind == entity.Txn {
 		return kmsg.NewPtrListTransactionsRequest()
@@ -62,7 +62,7 @@ func ListRequest(kind entity.Kind) kmsg.Request {
 	return kmsg.NewPtrListGroupsRequest()
 }
 
-// ListedIDs returns the names in responses to ListGroups or ListTransactions. It ignores their error codes.
+// ListedIDs returns the ids in responses to ListGroups or ListTransactions. It ignores their error codes.
 func ListedIDs(responses ...kmsg.Response) (ids []string) {
 	for _, resp := range responses {
 		switch resp := resp.(type) {

@@ -10,18 +10,19 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Finding says whether a broker has a name. Has means nothing if Err is set.
+// Finding says whether a group or transactional id exists at a broker. Has means nothing if Err is set.
 type Finding struct {
 	Has bool
 	Err error
 }
 
-// IsDenied reports whether the sender may not describe the name.
+// IsDenied reports whether the sender may not describe the group or transactional id.
 func (f Finding) IsDenied() bool {
 	return errors.Is(f.Err, kerr.GroupAuthorizationFailed) || errors.Is(f.Err, kerr.TransactionalIDAuthorizationFailed)
 }
 
-// LookUp asks a broker whether it has names. Only their coordinator can tell. The result has a finding for each id.
+// LookUp asks a broker whether some groups or transactional ids exist. Only their coordinator can tell. The result has a finding
+// for each id.
 func LookUp(ctx context.Context, broker kmsg.Requestor, kind entity.Kind, ids []string) (map[string]Finding, error) {
 	describe := describeGroups
 	if kind == entity.Txn {

@@ -92,8 +92,8 @@ func PendingPartitions(ctx context.Context, broker kmsg.Requestor, id string) (p
 	return pending, nil
 }
 
-// CheckNoneHidden checks why FetchOffsets has omitted some offsets. The list must be sorted. It
-// fails with kerr.TopicAuthorizationFailed if the broker hides one of their topics from the account.
+// CheckNoneHidden checks whether FetchOffsets has omitted some offsets only because kcoord's account may not see their topics. If
+// so, it fails with kerr.TopicAuthorizationFailed. The list missing must be sorted.
 func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, missing []Offset, s Stability) error {
 	if len(missing) == 0 {
 		return nil

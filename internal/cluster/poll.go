@@ -14,9 +14,10 @@ import (
 const (
 	// A poll asks askedAtOnce brokers, and replaces those that fail, up to maxAsked in all.
 	askedAtOnce, maxAsked = 3, 8
-	// After its first answer, a poll waits secondWait for the next one. After that it waits thirdWait for the last one.
+	// After its first answer, a poll waits up to secondWait for the second answer, and then up to thirdWait for the third.
 	secondWait, thirdWait = time.Second, 250 * time.Millisecond
-	// maxOverdue is the timeout of the request to one broker. A broker that hangs delays the calls once in this time.
+	// maxOverdue is the timeout of the request to one broker. Polls skip a broker while a request to it is overdue, so a hanging
+	// broker causes only one delay in this time.
 	maxOverdue = 10 * time.Second
 )
 

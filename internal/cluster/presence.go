@@ -59,7 +59,7 @@ func (p Presence) MemberIDs() (ids []string) {
 	return ids
 }
 
-// Description has no Group unless the broker has shown the members.
+// Description returns the broker's description of the group. Its field Group is set only if the broker has shown the members.
 func (p Presence) Description() Description { return Description{Type: p.Type, Group: p.element} }
 
 // Depth selects the types of groups whose members a look-up must find. Each further type can cost one request.

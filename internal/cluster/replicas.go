@@ -31,21 +31,24 @@ const (
 // Replicas describes the partitions of the topics that the account may describe. The lists are sorted.
 type Replicas struct {
 	Partitions int
-	// OutOfSync has the brokers with a replica that any broker shows as not in sync. A partition without a leader has no replica
-	// in sync, although Kafka may still list one.
+	// OutOfSync lists the brokers that host a replica which any broker reports as out of sync. If a partition has no leader, all
+	// its replicas count as out of sync, although Kafka may still list one as in sync.
 	OutOfSync []int32
-	// Silent has the other brokers, if they do not answer. Kafka lists a dead broker as in sync until its session ends.
+	// Silent lists the brokers that do not answer and are not in OutOfSync. Kafka lists a dead broker as in sync until its
+	// session ends.
 	Silent []int32
-	// SilentReason tells why the first of them does not answer.
+	// SilentReason tells why the first broker in Silent does not answer.
 	SilentReason string
 	// Risks is nil while a broker is silent or out of sync.
 	Risks *RestartRisks
 }
 
-// RestartRisks has the partitions that the restart of one broker may stop, although all their replicas are in sync.
+// RestartRisks lists the partitions that may become unavailable when one broker restarts, although all their replicas are in
+// sync.
 type RestartRisks struct {
 	Unreplicated []entity.TopicPartition
-	// These have several replicas. The account may not read the min.insync.replicas of UnknownMinISR.
+	// The partitions in these lists have several replicas. For those in UnknownMinISR, kcoord's account may not read
+	// min.insync.replicas.
 	AtMinISR, UnknownMinISR []entity.TopicPartition
 }
 

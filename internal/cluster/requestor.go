@@ -23,7 +23,8 @@ func Broker(s Sender, node int32) RequestorFunc {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return s.Send(ctx, node, req) }
 }
 
-// CoordinatorOf sends requests to the broker that coordinates a name. See Client.Coordinator for its retries.
+// CoordinatorOf sends requests to the broker that coordinates a group or transactional id. See Client.Coordinator for its
+// retries.
 func CoordinatorOf(b Brokers, name entity.Name) RequestorFunc {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		return b.Coordinator(ctx, name, req)

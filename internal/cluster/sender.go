@@ -35,8 +35,9 @@ type Brokers interface {
 // ErrUnsupported means that a broker does not have an API.
 var ErrUnsupported = errors.New("the broker does not support the request")
 
-// ErrBehindKcoord means that a watch must not read __consumer_offsets. For the groups of another kcoord, that log has at most the
-// mirror's late copies, which lack the members and look like a tool's commits.
+// ErrBehindKcoord means that another kcoord coordinates the groups, so this one must not watch them through __consumer_offsets.
+// That topic contains at most the delayed copies of offsets that the other kcoord writes. The copies name no members, and look
+// like the commits of a tool.
 var ErrBehindKcoord = errors.New("a kcoord sidecar or gateway answers for the brokers, and only it has the exact history")
 
 // NotSent is the error of a request that has not left kcoord, for example because no connection could be made.

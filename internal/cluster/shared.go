@@ -13,18 +13,20 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// FewCallers is the number of callers whose reads need not queue for a connection. For them, Shared would only add a delay.
+// FewCallers is how many callers can read at once without queuing for a connection. For so few callers, Client.Shared would only
+// add a delay.
 const FewCallers = 8
 
-// maxSharedNames limits the groups or topics of one call that shares a request.
+// maxSharedNames is the most groups or topics that a call may ask for and still share a request with other calls.
 const maxSharedNames = 16
 
-// Shared returns a client whose concurrent reads share their requests. A command for many groups makes thousands of them. A
-// call never joins a request in flight, so its answer is as fresh as that of its own request. Callers must not change a response.
+// Shared returns a client that merges concurrent reads into one request. That helps a command for many groups, which makes
+// thousands of reads. A call never joins a request in flight, so its answer is as fresh as that of its own request. Callers must
+// not change a response.
 func (c *Client) Shared() *Client { return c.shared }
 
-// sharingSender joins the requests that go to the same broker and differ only in their names. Each caller gets a response
-// with only its own names.
+// sharingSender merges the requests that go to the same broker and differ only in the groups, ids or topics that they ask for.
+// Each caller gets only its own part of the response.
 type sharingSender struct {
 	Sender
 	batchers sync.Map // *readBatcher by readKey
@@ -43,8 +45,8 @@ type sharedResponse struct {
 	err     error  // of a lone caller
 }
 
-// Send repeats a failed request alone, because the failure may concern another caller's name. It does the same for a broker
-// that is too old to answer for several names.
+// Send repeats the caller's own request if the merged request fails, because another caller's group or topic may have caused the
+// failure. It does the same if the broker is too old to answer for several of them at once.
 func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	form, names, isRead := readFormOf(req)
 	if !isRead || len(names) > maxSharedNames || !reflect.DeepEqual(form.request(names), req) {

@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// firstBatchedFind is the first version of FindCoordinator with several names.
+// firstBatchedFind is the first version of FindCoordinator that accepts several keys.
 const firstBatchedFind = 4
 
-// readForm is a request that calls may share, without its names.
+// readForm describes a request that calls may share, apart from the groups, ids or topics that it asks for.
 type readForm struct {
 	api            kmsg.Key
 	version        int16
@@ -18,7 +18,8 @@ type readForm struct {
 	withOperations bool
 }
 
-// readFormOf splits a request. The result ignores all other fields, so the caller must compare it with the request.
+// readFormOf splits a request into its form and the groups, ids or topics that it asks for. It ignores all other fields, so the
+// caller must check that the result rebuilds the same request.
 func readFormOf(req kmsg.Request) (f readForm, names []string, isRead bool) {
 	f = readForm{api: kmsg.Key(req.Key()), version: req.GetVersion()}
 	switch req := req.(type) {
@@ -67,10 +68,10 @@ func ReadProbe(topics []string) *kmsg.DescribeProducersRequest {
 	})}
 }
 
-// picker returns the part of a response for some names.
+// picker returns the part of a response that concerns the given groups, ids or topics.
 type picker func(names []string) (_ kmsg.Response, isComplete bool)
 
-// pickerOf returns nil if the response is of a version with one name.
+// pickerOf returns the picker for a response. It returns nil if the response's version can answer for only one group or id.
 func pickerOf(resp kmsg.Response, version int16) picker {
 	switch resp := resp.(type) {
 	case *kmsg.MetadataResponse:

@@ -46,8 +46,9 @@ func AddShareOffsets(ctx context.Context, b Brokers, groups []*Group) {
 	}
 }
 
-// readShareOffsets leaves out the partitions that no member has fetched yet. They have no start offset.
-// A partition with an error, for example one without a leader, gets the offset -1. The error is returned if no other one has an offset.
+// readShareOffsets leaves out the partitions that no member has fetched yet, because they have no start offset. A partition with
+// an error, for example one without a leader, gets the offset -1. The function returns that error only if no partition has an
+// offset.
 func readShareOffsets(resp *kmsg.DescribeShareGroupOffsetsResponse, id string) (offsets []Offset, lags map[entity.TopicPartition]int64, _ error) {
 	i := slices.IndexFunc(resp.Groups, func(g kmsg.DescribeShareGroupOffsetsResponseGroup) bool { return g.GroupID == id })
 	if i < 0 {

@@ -13,7 +13,7 @@ import (
 
 const (
 	pollInterval = 250 * time.Millisecond
-	// step is the least by which the reserve's file changes.
+	// step is the smallest amount by which the reserve's file grows or shrinks.
 	step = 64 << 10
 )
 
@@ -75,8 +75,8 @@ func (d *Disk) Usage() Usage {
 	return *d.usage.Load()
 }
 
-// Level returns the level that decides about requests. A leader also depends on the disks of a majority. The Disk may be
-// nil.
+// Level returns the level that decides which requests kcoord accepts. It is the worse of this disk's level and the one from
+// SetQuorum, because a leader also needs the disks of a majority. The Disk may be nil.
 func (d *Disk) Level() Level {
 	if d == nil {
 		return Ample
@@ -174,7 +174,8 @@ func (d *Disk) update() {
 	if total == 0 {
 		free = 32 * reserve // only failed writes can show that such a disk is full
 	}
-	// A new file leaves room for other programs. On a disk with much space, it only needs to be enough for a start.
+	// The reserve's file takes at most half of the available space, to leave room for other programs. On a disk with much free
+	// space, the file only needs to be large enough for a start of kcoord.
 	want := min(reserve, (free+held)/2)
 	if free > 16*reserve {
 		want = reserve / 4
@@ -196,8 +197,8 @@ func (d *Disk) update() {
 	d.usage.Store(&u)
 }
 
-// holdMost grows the reserve's file towards a size that the volume has refused, and returns the new size. XFS refuses a
-// request as a whole, and needs some of its free space for itself.
+// holdMost grows the reserve's file as far as possible after the volume has refused the full size, and returns the new size. XFS
+// never grants a request in part, and needs some of its free space for itself.
 //
 // REQUIRES: mu held.
 func (d *Disk) holdMost(refused int64) int64 {
@@ -215,8 +216,8 @@ func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// Write calls a function that writes about size bytes. It repeats the call with space from the reserve. If that is used
-// up, it waits for space.
+// Write calls a function that writes about size bytes. If the disk is full, Write frees space from the reserve, and repeats the
+// call. If the reserve is used up, it waits for space.
 func (d *Disk) Write(size int, write func() error) error {
 	err := d.try(size, 0, write)
 	if !IsNoSpace(err) {
@@ -236,7 +237,7 @@ func (d *Disk) Write(size int, write func() error) error {
 	return err
 }
 
-// WriteIfRoom is like Write, for work that can be repeated later. It fails instead of taking the last unit.
+// WriteIfRoom is like Write, for work that can be repeated later. It fails instead of using the last sixteenth of the reserve.
 func (d *Disk) WriteIfRoom(size int, write func() error) error {
 	if d.Usage().available < d.unit {
 		return syscall.ENOSPC
@@ -291,7 +292,8 @@ func (d *Disk) PaceDeletion() {
 	}
 }
 
-// Limit returns how much of some dispensable data may stay, given its size and its usual limit. The Disk may be nil.
+// Limit returns how many bytes of dispensable data may stay on the disk, given the data's current size and its usual limit. The
+// result is below the usual limit only while space is short. The Disk may be nil.
 func (d *Disk) Limit(size, usual int64) int64 {
 	u := d.Usage()
 	if d.Level() >= Full {

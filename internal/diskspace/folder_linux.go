@@ -23,7 +23,8 @@ func hasHoles(info os.FileInfo) bool {
 	return ok && stat.Blocks*512 < info.Size()-step
 }
 
-// LacksInodes reports whether the file system can only create the few files that a start and a deletion need.
+// LacksInodes reports whether the file system is nearly out of inodes. The rest is enough only for the few files that a start of
+// kcoord and a deletion need.
 func (f Folder) LacksInodes() bool {
 	const needed = 64
 	var fs syscall.Statfs_t

@@ -25,7 +25,7 @@ const (
 	maxLow = 5 << 30
 )
 
-// unitOf returns the unit for a disk of a size, which is 0 if it is unknown.
+// unitOf returns the size of one unit of the reserve. The argument total is the size of the disk, or 0 if that is unknown.
 func unitOf(total int64) int64 {
 	if total == 0 {
 		return maxUnit

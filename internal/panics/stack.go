@@ -44,9 +44,11 @@ func site(frames []runtime.Frame) string {
 var (
 	// stateful lists the code that a panic may leave locked or half changed for all clients.
 	stateful = []string{"coordinator", "storage"}
-	// helpers lists the exceptions. Handlers call them too, and they change state only when a shard or a log calls them.
+	// helpers lists the exceptions from stateful. Request handlers call these packages too, and the packages change state only
+	// when a shard or a log calls them.
 	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
-	// extras are exceptions too. No client depends on their state, and they load it again after a panic.
+	// extras lists further exceptions from stateful. No client depends on the state of these packages, and they load it again
+	// after a panic.
 	extras = []string{"coordinator/internal/extras/watcher"}
 )
 

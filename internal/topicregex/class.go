@@ -12,7 +12,8 @@ import (
 const (
 	// unicodeClassSize is the size of a class such as \pL, which has hundreds of ranges.
 	unicodeClassSize = 200
-	// foldsPerSize is how many characters of a range count as size 1 if case is ignored. Each one must be folded.
+	// foldsPerSize is how many characters of a range add 1 to a pattern's estimated size if case is ignored. Compiling must look
+	// up the other cases of each character.
 	foldsPerSize = 16
 	// maxFolded is above all characters that have a case.
 	maxFolded = 0x1ffff

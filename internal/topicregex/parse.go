@@ -25,7 +25,7 @@ const (
 	trailingBackslash fault = "trailing backslash at end of expression"
 	unexpectedParen   fault = "regexp/syntax: internal error" // RE2/J has no better words for it
 
-	// RE2/J has no limits, and therefore lacks these.
+	// These faults are kcoord's own. RE2/J has no limits, so it has no such errors.
 	tooDeep  fault = "expression nests too deeply"
 	tooLarge fault = "expression too large"
 	tooLong  fault = "expression longer than 32767 bytes"

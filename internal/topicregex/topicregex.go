@@ -9,7 +9,8 @@ import (
 const (
 	// maxLength is the most bytes of a pattern. Kafka's records cannot hold a longer string.
 	maxLength = 32767
-	// maxSize limits the work of compiling and matching. A character counts 1, and counts multiply their operand.
+	// maxSize limits the estimated work of compiling and matching a pattern. Each character adds 1, and a repetition such as {3}
+	// multiplies the size of its operand.
 	maxSize = 50_000
 	// maxDepth is the most groups within each other.
 	maxDepth = 100
@@ -40,7 +41,8 @@ func Check(pattern string) error {
 	return err
 }
 
-// Size estimates the work of compiling a pattern: its characters, multiplied by their counts. It stops at the first fault.
+// Size estimates the work of compiling a pattern: the number of its characters, each multiplied by its repetitions such as {3}.
+// It stops at the first syntax error or exceeded limit.
 func Size(pattern string) int {
 	p := parser{rest: pattern, names: map[string]bool{}}
 	if len(pattern) <= maxLength {

@@ -12,7 +12,8 @@ const Gather = time.Millisecond
 const (
 	// batchPatience limits the wait for the previous batch, which may hang.
 	batchPatience = 50 * time.Millisecond
-	// After a batch with several callers, the next one gathers if it is opened within busyFor times Batcher.Gather.
+	// After a batch with several callers, the Batcher counts as busy for busyFor times Batcher.Gather. A batch that is opened in
+	// this time waits for more callers.
 	busyFor = 20
 )
 
@@ -86,7 +87,8 @@ func (b *Batcher[In, Out]) Await(ctx context.Context, in In, run func(context.Co
 	return none, ctx.Err()
 }
 
-// join adds an input to the open batch, or to a new one. For a new batch that cannot begin at once, gather waits until it can.
+// join adds an input to the open batch, or to a new one. If a new batch cannot begin at once, join also returns a function gather
+// that waits until it can.
 //
 // REQUIRES: mu held.
 func (b *Batcher[In, Out]) join(in In) (own *batch[In, Out], gather func()) {

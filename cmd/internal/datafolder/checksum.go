@@ -11,11 +11,11 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// A file's checksum is in its first line, so that a truncated file still has it. Older releases ignore that line, and
-// drop it when they write the file. So a checksum never becomes stale, and a file without one is valid.
+// A file's checksum is in its first line, so that a truncated file still has it. Older releases ignore that line, and drop it
+// when they write the file. So a checksum never becomes stale, and a file without one is valid.
 //
-// In metaFile the line is a comment. Beside a number, older releases accept only white space. So there the line has a
-// space or a tab for each bit.
+// In metaFile the line is a comment. In a file that holds one number, older releases accept only white space besides the number.
+// So that file encodes each bit of the checksum as a space or a tab.
 
 var (
 	commentPattern = regexp.MustCompile(`(?m)^# checksum (\w*)`)

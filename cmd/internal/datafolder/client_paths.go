@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// pathsFile lists the steps on the path of clients that have worked from this node. Its first line describes the listeners.
-// The file only makes a failing step an alarm, so backups leave it out, and an operator may delete it.
+// pathsFile lists the steps of a client's way to the coordinator that have worked when this node tried them. Its first line
+// describes the listeners. Its only effect is that a listed step raises an alarm if it stops answering. So backups leave the file
+// out, and an operator may delete it.
 const pathsFile = "client-paths"
 
-// WorkedPaths returns the lines that RememberPaths has stored for the same listeners.
+// WorkedPaths returns the steps that RememberPaths has stored. It returns nil if they were stored for other listeners.
 func WorkedPaths(folder, listeners string) []string {
 	text, _ := os.ReadFile(filepath.Join(folder, pathsFile)) // a new folder has none
 	if steps, isSame := strings.CutPrefix(string(text), listeners+"\n"); isSame {

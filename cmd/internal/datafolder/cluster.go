@@ -55,8 +55,8 @@ func writeCluster(folder, cluster string) error {
 	return remember(folder, meta.brokersKey(), cluster)
 }
 
-// HadNoAuthorizer reports whether the folder was last used with brokers that needed no checks of rights. A folder
-// from a release that did not store this counts as such.
+// HadNoAuthorizer reports whether the folder was last used with brokers that have no authorizer. It also returns true for a
+// folder from an older release, which did not store this fact.
 func HadNoAuthorizer(folder string) bool {
 	meta, err := readMeta(folder)
 	return err == nil && IsUsed(folder) && meta[authorizerKey] != "true"

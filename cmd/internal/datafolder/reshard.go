@@ -20,11 +20,11 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// watchFile exists while the log has only the history of a watch. During Reshard, it has the highest number of shards that
-// may have records.
+// watchFile exists while the log contains only the history that kcoord has collected in watch-only mode. During Reshard, the file
+// stores the highest number of shards that may contain records.
 const watchFile = "watch.only"
 
-// RememberWatchOnly notes whether the log has only the history of a watch.
+// RememberWatchOnly stores whether the log contains only the history that kcoord has collected in watch-only mode.
 func RememberWatchOnly(folder string, is bool) error {
 	file := filepath.Join(folder, watchFile)
 	if is {
@@ -36,8 +36,9 @@ func RememberWatchOnly(folder string, is bool) error {
 	return nil
 }
 
-// Reshard gives the folder of a watch other numbers of shards. A watch works with any, but a coordinator needs the brokers'.
-// It leaves other folders to ClaimShards. After a crash, the next call completes the work, also with other numbers.
+// Reshard changes the numbers of shards in a folder that was used only in watch-only mode. That mode works with any numbers, but
+// a coordinator needs the same numbers as the brokers. Reshard does not change other folders; ClaimShards checks those. After a
+// crash, the next call completes the work, even if it asks for different numbers.
 func Reshard(folder string, shards, txnShards int, o pebblelog.Options) (err error) {
 	var unreadable error
 	read := func(name string) int {
@@ -81,7 +82,8 @@ func Reshard(folder string, shards, txnShards int, o pebblelog.Options) (err err
 
 var errHasEntities = errors.New("the log has groups or transactional ids")
 
-// checkNoEntities guards against a release that has served the folder without knowing watchFile.
+// checkNoEntities fails if the log contains a group or transactional id. An older release, which ignores watchFile, may have used
+// the folder as a coordinator.
 func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 	for i := range shards + txnShards {
 		id := storage.ShardID(i)

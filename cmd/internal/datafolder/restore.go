@@ -37,7 +37,8 @@ type Staged struct {
 	isLatest bool // see RestoredIsLatest
 }
 
-// stage lets a function fill a staged log. It then reads the whole log, so that a damaged one replaces nothing.
+// stage creates a staged log, and calls fill to write it. It then reads the whole staged log, so that a damaged log never
+// replaces the current one.
 func stage(folder string, fill func(*Staged) error) (*Staged, error) {
 	return stageAs(folder, LogFolder, fill)
 }
@@ -113,8 +114,8 @@ func (s *Staged) readContents() error {
 	return cmp.Or(b.Export(s.Contents.Add, func(int) {}), b.Close())
 }
 
-// Commit replaces the log. A formatted folder becomes the only voter of a new quorum, and Commit returns its membership.
-// The quorum has a new cluster id, so it and the nodes of the old one refuse each other.
+// Commit replaces the folder's log with the staged log. A formatted folder becomes the only voter of a new quorum, and Commit
+// returns its membership. The new quorum has a new cluster id, so its node and the nodes of the old quorum refuse each other.
 func (s *Staged) Commit() (*Membership, error) {
 	if err := keepEpoch(s.folder, s.epoch); err != nil {
 		return nil, err

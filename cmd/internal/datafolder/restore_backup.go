@@ -52,7 +52,8 @@ func RestoreBackup(folder string, file io.Reader, node int32) (backup.Descriptio
 	})
 }
 
-// restoreInto is RestoreBackup for any source. Without a time of its save, the log is complete up to its latest record.
+// restoreInto is like RestoreBackup, but fill supplies the log. If fill does not report when the source was saved, restoreInto
+// uses the time of the latest record.
 func restoreInto(folder string, node int32, fill func(*Staged) (backup.Description, error)) (d backup.Description, m *Membership, err error) {
 	if err := CheckUnused(folder); err != nil {
 		return d, nil, err

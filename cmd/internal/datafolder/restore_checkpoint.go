@@ -37,16 +37,16 @@ type Undo struct {
 	Unusable error
 	// KeptAs is the path to which Commit moves an unusable log, or "".
 	KeptAs string
-	// HasOldTxns means that deleted transactional ids return, so that all producers are fenced.
+	// HasOldTxns means that the undo brings back deleted transactional ids. In that case kcoord fences all producers.
 	HasOldTxns bool
 	// IsComplete means that the staged log has all acknowledged changes, so that the next start is an ordinary one.
 	IsComplete bool
-	// LastEntry is zero unless the log of a quorum's node is kept.
+	// LastEntry is the last raft entry in the folder's own log. It is set only for a node of a quorum whose log is kept.
 	LastEntry raftlog.Position
 }
 
-// StageUndo stages the log of a data folder, with the version and the lost data of a checkpoint. So offsets,
-// transactions and private records keep their latest state, and agree with each other.
+// StageUndo stages a copy of a data folder's log. From a checkpoint, it restores only the version and the data that the downgrade
+// has lost. So offsets, transactions and private records keep their latest state, and agree with each other.
 func StageUndo(folder, checkpoint string) (*Undo, error) {
 	log := filepath.Join(folder, LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); errors.Is(err, storage.ErrLocked) {
@@ -88,7 +88,8 @@ func stageCheckpoint(folder, name, checkpoint string) (*Staged, error) {
 	})
 }
 
-// stageOwnLog sets either Staged or Unusable, unless the failure says nothing about the log.
+// stageOwnLog stages the folder's own log and sets Staged, or sets Unusable if that log cannot be kept. It sets neither after a
+// failure that is not the log's fault, such as a full disk.
 func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 	old, err := stageCheckpoint(folder, checkpointCopy, checkpoint)
 	if err != nil {
@@ -159,7 +160,8 @@ func shardsWithNames(b *pebblelog.Backend) (map[storage.ShardID]metadataversion.
 	}, func(int) {})
 }
 
-// RestoredIsLatest reports whether the folder's latest restore has kept the log of a node whose quorum was stopped for it.
+// RestoredIsLatest reports whether the folder's latest restore has kept the node's own log, while the whole quorum was stopped
+// for that restore.
 func RestoredIsLatest(folder string) bool {
 	meta, _ := readMeta(folder)
 	return meta[latestKey] == "true"

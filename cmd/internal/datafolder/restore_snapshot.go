@@ -18,7 +18,8 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// IsSnapshot reports whether a path is for RestoreSnapshot. That includes a log that an interrupted restore has moved away.
+// IsSnapshot reports whether a path must be restored with RestoreSnapshot. That is true for a folder, and for the path of a log
+// that an interrupted restore has moved away.
 func IsSnapshot(path string) bool {
 	info, err := os.Stat(path)
 	return (err == nil && info.IsDir()) || pebblelog.HasDatabase(vfs.Default, filepath.Clean(path))

@@ -23,7 +23,8 @@ const (
 	surveyInterval = 200 * time.Millisecond
 	// freshPatience is how long a Reader waits for findings that are newer than its call, if it has older ones.
 	freshPatience = time.Second
-	// restartPatience is how long it waits for complete findings. A broker's partitions are out of reach while it or its sidecar restarts.
+	// restartPatience is how long a Reader waits for complete findings. They may be incomplete for a moment, because a broker's
+	// partitions are unreachable while the broker or its sidecar restarts.
 	restartPatience = 3 * time.Second
 	// nodeTimeout exceeds the time for which another node waits for its broker.
 	nodeTimeout = 4 * time.Second

@@ -15,15 +15,16 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// A search asks all partitions. So the next one waits for searchFactor times as long as it took, within these limits.
+// A search for hanging transactions queries all partitions. So the pause before the next search is searchFactor times the
+// duration of the last one, within these limits.
 const (
 	searchFactor                   = 100
 	minSearchPause, maxSearchPause = 5 * time.Second, 5 * time.Minute
 	searchTimeout                  = time.Minute
 )
 
-// HangingSearch shares the search for hanging transactions between readings. It covers only the partitions that kcoord's
-// account may ask, because the set-up does not require that right.
+// HangingSearch shares one search for hanging transactions between several calls of Reader.Read. The search skips the partitions
+// that kcoord's account may not query, because kcoord's set-up does not require that right.
 type HangingSearch struct {
 	mu     sync.Mutex
 	done   chan struct{} // of the running search; nil: none runs
@@ -38,7 +39,8 @@ type hanging struct {
 	failure string // why there may be others
 }
 
-// get starts a search if one is due, and may wait briefly for it. It asks again about earlier finds, which the operator may have ended.
+// get starts a search if one is due, and may wait briefly for it. It checks the transactions that were found earlier again,
+// because the operator may have ended them.
 func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) hanging {
 	h.mu.Lock()
 	if h.done == nil && !time.Now().Before(h.next) {
@@ -63,7 +65,8 @@ func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) hang
 	return result
 }
 
-// stillHanging asks the partitions of earlier finds. It keeps the finds of a topic that does not answer.
+// stillHanging checks the transactions of an earlier search again, and returns those that still hang. If the query for a topic
+// fails, that topic's transactions stay in the result.
 func stillHanging(ctx context.Context, api cli.API, found []*adminpb.HangingTransaction) (still []*adminpb.HangingTransaction) {
 	byTopic := map[string][]*adminpb.HangingTransaction{}
 	for _, t := range found {
@@ -109,7 +112,8 @@ func (h *HangingSearch) search(api cli.API) {
 	}
 }
 
-// hangingProblems is silent after a restore, because transactions in doubt hang too, and need a decision instead of an abort.
+// hangingProblems reports hanging transactions, unless a restore may have left transactions in doubt. Those hang too, but the
+// operator must decide their outcome instead of aborting them.
 func hangingProblems(a *answers) []*adminpb.Problem {
 	doubts := a.inDoubt.resp
 	if len(a.hanging.found) == 0 || a.inDoubt.err != nil || len(doubts.GetTransactions()) > 0 || doubts.GetIncomplete() != "" {

@@ -15,7 +15,8 @@ const handoverTime = 250 * time.Millisecond
 // Reader computes the status of a kcoord.
 type Reader struct {
 	API cli.API
-	// AskNode returns the condition of the node with a quorum port. If it is nil, the status lacks the faults that only other nodes see.
+	// AskNode returns the condition of the node whose quorum port has this address. If AskNode is nil, the status omits the
+	// faults that only other nodes see.
 	AskNode func(ctx context.Context, address string) (*adminpb.NodeCondition, error)
 	// Hanging may be nil. The status then lacks hanging transactions.
 	Hanging *HangingSearch

@@ -103,7 +103,7 @@ func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	return all
 }
 
-// listenerProblems returns one problem for all listeners for clients that no sidecar serves.
+// listenerProblems returns a single problem that names all client listeners of the brokers that no sidecar serves.
 func listenerProblems(a *answers) []*adminpb.Problem {
 	var names []string
 	var check string

@@ -92,7 +92,8 @@ func doubtProblems(list *adminpb.ListInDoubtResponse) []*adminpb.Problem {
 		"A restore has left %s in doubt. Consumers with read_committed wait until you run kcoord txns commit or kcoord txns abort --in-doubt", count(n, "transaction")))}
 }
 
-// refusalProblems leaves refused groups to their findings, if each has one.
+// refusalProblems reports refused commits and refused old clients. It omits the commits if each affected group already has a
+// finding about them.
 func refusalProblems(a *answers) (all []*adminpb.Problem) {
 	if countRefused(a) > len(refusedInFindings(a.survey.resp)) {
 		checks := a.memberChecks.resp.GetChecks()

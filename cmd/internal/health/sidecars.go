@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-// BrokersIn returns the sorted brokers that have a state.
+// BrokersIn returns the sorted ids of the brokers that are in the given state.
 func BrokersIn(state sidecars.State, c *adminpb.NodeCondition) (brokers []int32) {
 	for broker, s := range c.GetSidecars() {
 		if s == string(state) {
@@ -19,8 +19,8 @@ func BrokersIn(state sidecars.State, c *adminpb.NodeCondition) (brokers []int32)
 	return brokers
 }
 
-// MissingSidecars returns one sentence, without a period, for each reason why brokers lack their sidecars. The quorum's problems
-// name the brokers whose nodes have gone.
+// MissingSidecars returns one sentence, without a period, for each reason why brokers lack their sidecars. It skips the brokers
+// whose sidecar has stopped responding, because the problems of the quorum already name them.
 func MissingSidecars(c *adminpb.NodeCondition) (all []string) {
 	for _, missing := range []struct {
 		state sidecars.State

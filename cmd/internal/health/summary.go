@@ -54,7 +54,8 @@ func (s summary) noteUnknown(part, reason string) {
 	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})
 }
 
-// addDoubts keeps a quorum healthy during an upgrade from 0.7.0, whose leader lacks the call.
+// addDoubts notes whether the list of transactions in doubt is unknown. A leader of release 0.7.0 cannot list them. That counts
+// only as not verified, so that a quorum stays healthy during an upgrade.
 func (s summary) addDoubts(a *answers) {
 	if admin.IsOldLeader(a.inDoubt.err) {
 		s.NotVerified = append(s.NotVerified, "Transactions in doubt are not listed, because "+a.inDoubt.failure()+".")
@@ -132,8 +133,8 @@ func (s summary) addRefusals(a *answers) {
 	}
 }
 
-// countRefused counts the groups whose transactional commits name no member, or whose commits by stale members have caused a
-// finding.
+// countRefused counts the groups with refused commits. A group counts if its transactional commits name no member, or if commits
+// from its stale members have caused a finding.
 func countRefused(a *answers) int {
 	isRefused := refusedInFindings(a.survey.resp)
 	for _, c := range a.memberChecks.resp.GetChecks() {

@@ -31,7 +31,8 @@ const (
 	// refusalPause replaces the interval after a refusal, because brokers log each denied request.
 	refusalPause = 5 * time.Minute
 	timeout      = 5 * time.Second
-	// keepAbsent is how long the values of a broker count after it has left the cluster. So a restart changes no limit.
+	// keepAbsent is how long a broker's settings still apply after the broker has left the cluster. So the restart of a broker
+	// changes no limit.
 	keepAbsent = time.Hour
 )
 
@@ -136,8 +137,8 @@ func (w *Watcher) report(refusal, err error, isLasting bool) {
 	}
 }
 
-// askAll asks all live brokers at once. A broker that fails or refuses keeps its earlier values. A refusal counts until
-// that broker shows its settings.
+// askAll asks all live brokers at once. If a broker fails or refuses, the Watcher keeps its earlier values. It remembers a
+// broker's refusal until that broker returns its settings.
 func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err error) {
 	nodes, err := cluster.LiveBrokers(ctx, cluster.Broker(s, cluster.AnyBroker).WithTimeout(timeout))
 	if err != nil {

@@ -103,7 +103,7 @@ func answers() []answer {
 		{deleteGroup("new"), ""},
 		{describeClassic(5, "new"), "Dead"},
 
-		// The mirror's visits change the type of an empty group, and keep its offsets.
+		// When kcoord's mirror joins and leaves an empty group, the group changes its type and keeps its offsets.
 		{heartbeat("streams", 0), "GROUP_ID_NOT_FOUND"},
 		{heartbeat("streams-empty", 0), "GROUP_ID_NOT_FOUND"},
 		{heartbeat("classic-empty", 0), ""},

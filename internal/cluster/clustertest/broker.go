@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// NodeID is the broker's id. It coordinates all names, and leads the topics without Replicas.
+// NodeID is the broker's id. The broker coordinates all groups and transactional ids, and leads each topic that does not set
+// Replicas.
 const NodeID = 1
 
 // Release is the release of Kafka that a Broker plays.
@@ -29,7 +30,8 @@ const (
 	Kafka28         // has only classic groups, and fetches the offsets of one group at a time
 )
 
-// lastVersions has the APIs that are older in a release. The version -1 means that the release lacks the API.
+// lastVersions maps each release to its highest version of the APIs that have changed since. The version -1 means that the
+// release lacks the API.
 var lastVersions = map[Release]map[kmsg.Key]int16{
 	Kafka39: {kmsg.DescribeGroups: 5, kmsg.OffsetCommit: 9, kmsg.StreamsGroupDescribe: -1, kmsg.ShareGroupDescribe: -1},
 	Kafka37: {kmsg.DescribeGroups: 5, kmsg.OffsetCommit: 9, kmsg.StreamsGroupDescribe: -1, kmsg.ShareGroupDescribe: -1},
@@ -64,8 +66,8 @@ type Broker struct {
 	MaxBatches  int   // in one response; 0: no limit
 	SentBatches int   // counts the batches in all responses
 
-	// Refusals has error codes by API. The broker gives the code for each name or partition of a request. It refuses only
-	// offsets with metadata if the code is OFFSET_METADATA_TOO_LARGE.
+	// Refusals maps an API to an error code. The broker returns that code for each group, transactional id or partition of a
+	// request. The code OFFSET_METADATA_TOO_LARGE applies only to offsets with metadata.
 	Refusals map[kmsg.Key]int16
 }
 

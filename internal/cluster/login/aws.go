@@ -114,7 +114,8 @@ func checkIAMOptions(options map[string]string) error {
 	return nil
 }
 
-// loadAWSConfig reads AWS's variables and files, and sends no request. An empty profile means the default credentials.
+// loadAWSConfig reads AWS's environment variables and files, and sends no request. An empty profile means the default
+// credentials.
 func loadAWSConfig(ctx context.Context, profile string) (aws.Config, error) {
 	client := awshttp.NewBuildableClient().WithTimeout(endpointTimeout) // all logins wait for the same request
 	c, err := config.LoadDefaultConfig(ctx,

@@ -157,8 +157,8 @@ func (g *gssapi) reload(ctx context.Context, host string) error {
 
 var errUnknownBroker = errors.New("use the host name in the broker's principal as its address, and check sasl.kerberos.service.name")
 
-// getTicket lets a client get a ticket for the first name of a host that the KDC knows, and returns that name.
-// The argument known is an earlier result, or empty.
+// getTicket gets a service ticket for a broker's host. It tries several names of the host until the KDC knows one, and returns
+// that name. The argument known is the name from an earlier call, or empty.
 func (g *gssapi) getTicket(ctx context.Context, c *client.Client, host, known string) (string, error) {
 	knownName := func(context.Context, string) string { return cmp.Or(known, host) }
 	var tried []string

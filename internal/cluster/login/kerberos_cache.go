@@ -6,8 +6,9 @@ import (
 	"github.com/jcmturner/gokrb5/v8/credentials"
 )
 
-// parseTicketCache first walks through the file. The library allocates memory for each count before it reads the elements, and
-// Go cannot recover from a failed allocation. A damaged file panics, as it does in the library: see readKerberosFile.
+// parseTicketCache checks the structure of the file before it lets the library parse it. The library allocates memory for each
+// count before it reads the elements, and Go cannot recover from a failed allocation. Like the library, parseTicketCache panics
+// on a damaged file: see readKerberosFile.
 func parseTicketCache(cache *credentials.CCache, data []byte) error {
 	w := cacheWalker{rest: data, order: binary.BigEndian}
 	w.version = w.take(2)[1]

@@ -79,7 +79,8 @@ func (u kerberosUser) fromKeytab(conf *krb5Conf) (*client.Client, error) {
 			types = append(types, e.Key.KeyType)
 		}
 	}
-	// The KDC uses the first offered type of key that the principal has, so begin with one that is in the keytab.
+	// The KDC uses the first key type in the client's list for which the principal has a key. So put a type from the keytab
+	// first.
 	c := conf.forClient()
 	offered := c.LibDefaults.DefaultTktEnctypeIDs
 	i := slices.IndexFunc(offered, func(t int32) bool { return slices.Contains(types, t) })
@@ -144,8 +145,8 @@ func kinit(c *client.Client) (*client.Client, error) {
 // missingVersion finds the KDC's version of a key in the library's error.
 var missingVersion = regexp.MustCompile(`matching key not found in keytab.* kvno: (-?[1-9]\d*) `)
 
-// renumberKeys gives all keys the version that an error asks for, so that the library tries the newest one. Keytabs for
-// Active Directory often have the right key under another version, which kinit and Java accept.
+// renumberKeys sets the version of all keys to the one that the library's error reports as missing, so that the library tries the
+// newest key. Keytabs for Active Directory often have the right key under another version number, and kinit and Java accept that.
 func renumberKeys(keys *keytab.Keytab, failure error) bool {
 	match := missingVersion.FindStringSubmatch(failure.Error())
 	if match == nil {
@@ -164,7 +165,8 @@ func principalOf(c *client.Client) string {
 
 var errFormat = errors.New("it is damaged, or has another format")
 
-// readKerberosFile parses a keytab or a ticket cache. For a truncated file, the library panics or quotes the keys.
+// readKerberosFile parses a keytab or a ticket cache. It hides the library's reaction to a truncated file, which is a panic or an
+// error that quotes the secret keys.
 func readKerberosFile(name string, parse func([]byte) error) (err error) {
 	data, err := textfile.Keys.ReadFile(strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:"))
 	if err != nil {

@@ -9,15 +9,17 @@ import (
 	"strings"
 )
 
-// SharedPorts describes a sidecar that takes its broker's ports. The broker advertises the same addresses before and after it has
-// moved to loopback, so they prove nothing. The nodes of a quorum share this type as JSON.
+// SharedPorts describes a sidecar that takes over its broker's ports. The broker advertises the same addresses before and after
+// it moves to loopback, so its advertised addresses do not show whether it has moved. The nodes of a quorum exchange this type as
+// JSON.
 type SharedPorts struct {
 	Upstreams []string `json:"upstreams"` // where the broker must listen
 	AreTaken  bool     `json:"areTaken"`  // the sidecar holds all ports
 }
 
-// keepsPort reports whether a broker has not moved behind its sidecar. The broker's settings decide if they are known, because a
-// sidecar also releases the port of a broker that is down, and a dead sidecar cannot withdraw its report.
+// keepsPort reports whether a broker still listens on the port that its sidecar should take over. It prefers the broker's
+// settings to the sidecar's report, which can be wrong in two ways: a sidecar also releases the port while its broker is down,
+// and a dead sidecar cannot withdraw its report.
 func (f Facts) keepsPort(broker int32) bool {
 	shared, isShared := f.Shared[broker]
 	bound := slices.Collect(maps.Values(addressesIn(f.Settings[broker][listenersKey])))
@@ -29,8 +31,8 @@ func (f Facts) keepsPort(broker int32) bool {
 	})
 }
 
-// checkSharedPorts fails if clients can bypass a sidecar that takes its broker's ports. Other sidecars cannot be held to that,
-// because their brokers' own ports stay open.
+// checkSharedPorts fails if clients can bypass a sidecar that takes over its broker's ports. It does not check other sidecars,
+// because their brokers' own ports always stay open.
 func (f Facts) checkSharedPorts() error {
 	if f.AwaitsSidecars && len(f.Shared) > 0 {
 		return errors.New("kcoord does not know the brokers of all sidecars yet: repeat the command")
@@ -55,8 +57,8 @@ func (f Facts) checkSharedPorts() error {
 	return nil
 }
 
-// Unserved returns the sorted names of a broker's listeners for clients that advertise none of its sidecar's addresses. The listeners
-// for replication and for controllers are not for clients. Neither is one on loopback, unless the sidecar is on loopback too.
+// Unserved returns the sorted names of the client listeners on which a broker does not advertise its sidecar. It ignores the
+// listeners for replication and for controllers. It also ignores a listener on loopback, unless the sidecar is on loopback too.
 func Unserved(settings map[string]string, sidecar []string) (names []string) {
 	l, bound := ListenersOf(settings), addressesIn(settings[listenersKey])
 	internal := strings.Split(strings.ToUpper(strings.ReplaceAll(settings[controllersKey]+","+settings[controlKey], " ", "")), ",")

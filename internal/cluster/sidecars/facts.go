@@ -12,7 +12,7 @@ import (
 // Facts are what a running sidecar knows about its cluster.
 type Facts struct {
 	Placement
-	// Sidecars has the addresses of all listeners of each sidecar, by the id of its broker.
+	// Sidecars maps a broker's id to the addresses of all listeners of its sidecar.
 	Sidecars map[int32][]string
 	// Shared has the sidecars that take their broker's ports, by the id of that broker.
 	Shared map[int32]SharedPorts
@@ -20,11 +20,12 @@ type Facts struct {
 	Gone map[int32]bool
 	// AwaitsSidecars means that this node has only just reached its broker, and that a sidecar has not named its broker yet.
 	AwaitsSidecars bool
-	// Settings has the Keys of the brokers that have answered, by id.
+	// Settings maps the id of each broker that has answered to its values of the settings in Keys.
 	Settings map[int32]map[string]string
-	// HidesSettings is true if kcoord's account may not read them.
+	// HidesSettings is true if kcoord's account may not read the brokers' settings.
 	HidesSettings bool
-	// Unanswered has the error of each live broker that did not report its settings when a take asked for them.
+	// Unanswered holds the error of each live broker that did not report its settings. kcoord asks for them before it takes over
+	// a group or transactional id.
 	Unanswered map[int32]error
 }
 
@@ -69,7 +70,8 @@ func OthersOnListener(settings map[int32]map[string]string, sidecar string) map[
 	return others
 }
 
-// verifies reports whether the other brokers reach a broker's sidecar.
+// verifies reports whether a broker advertises its sidecar on the inter-broker listener, so that the other brokers reach the
+// sidecar when they verify transactions.
 func (f Facts) verifies(broker int32) bool {
 	l := ListenersOf(f.Settings[broker])
 	return slices.ContainsFunc(f.Sidecars[broker], func(address string) bool { return leadsTo(l.Advertised[l.InterBroker], address) })
@@ -91,8 +93,9 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is like HasSidecar, but needs the broker's settings, unless they are hidden. For a broker that is down, it
-// uses the last known settings. These may change with a restart, but that risk exists for every broker after a take.
+// reachesSidecar is like HasSidecar, but returns false if the broker's settings are unknown, unless kcoord may not read them at
+// all. For a broker that is down, it uses the last known settings. A restart may change them, but that risk exists for every
+// broker once kcoord has taken over a group or transactional id.
 func (f Facts) reachesSidecar(broker int32) bool {
 	return f.HasSidecar(broker) && f.Unanswered[broker] == nil && (f.HidesSettings || f.Settings[broker] != nil)
 }
@@ -140,14 +143,15 @@ func (f Facts) CheckVerification() error {
 // startDelay is how long a new sidecar may take to join its quorum and to identify its broker.
 const startDelay = 10 * time.Second
 
-// Detector notices data brokers. The zero value has seen none.
+// Detector notices data brokers, which are brokers without a sidecar. The zero value has seen none.
 type Detector struct {
 	since time.Time // when a live broker was first seen without a sidecar; zero if all have one
 	has   bool
 }
 
-// HasDataBrokers reports whether a live broker has no sidecar. If all such brokers are or may become replicas of the two
-// topics, it first waits for a while, because their sidecars may be starting.
+// HasDataBrokers reports whether a live broker has no sidecar. If each such broker is or may become a replica of
+// __consumer_offsets or __transaction_state, its sidecar may still be starting. In that case the result becomes true only after
+// startDelay.
 func (d *Detector) HasDataBrokers(now time.Time, f Facts) bool {
 	without := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return exists })
 	if len(without) == 0 {

@@ -23,8 +23,9 @@ type Isolation struct {
 // NewIsolation returns an Isolation without a verdict. Call Run or Skip.
 func NewIsolation() *Isolation { return &Isolation{judged: make(chan struct{})} }
 
-// Judged returns a channel that is closed at the first verdict. Until then the process must not report that it is alive.
-// Otherwise each restart of an isolated sidecar would start its broker, or reset the broker's count of failed probes.
+// Judged returns a channel that is closed once Isolation has first decided whether the sidecar is isolated. Until then the
+// process must not report that it is alive. Otherwise each restart of an isolated sidecar would start its broker, or reset the
+// broker's count of failed probes.
 func (i *Isolation) Judged() <-chan struct{} { return i.judged }
 
 // Skip replaces Run in a process that is not the sidecar of a quorum. Such a process is never isolated.
@@ -38,7 +39,8 @@ const (
 	// isolationDelay is the shortest time for which the quorum must work without this node.
 	isolationDelay    = 10 * time.Second
 	isolationInterval = time.Second
-	// evidenceLifetime keeps one lost answer from restarting the delay.
+	// evidenceLifetime is how long an answer that shows a working quorum stays valid, so that one lost answer does not restart
+	// isolationDelay.
 	evidenceLifetime = 5 * time.Second
 )
 

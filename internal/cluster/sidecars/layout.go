@@ -62,11 +62,12 @@ type Layout struct {
 const (
 	lookTimeout    = 3 * time.Second
 	layoutInterval = time.Second
-	// leaderInterval replaces layoutInterval on the leader. Clients must leave a stopping broker before it leaves Metadata.
+	// leaderInterval replaces layoutInterval on the quorum's leader. It is short, because clients must move away from a stopping
+	// broker before that broker disappears from Metadata.
 	leaderInterval = 250 * time.Millisecond
 	// maxLeadersAge is how long the leaders of the internal topics count as known.
 	maxLeadersAge = 2 * time.Second
-	// layoutFreshness is how long the names of a take share one Metadata response.
+	// layoutFreshness is how long one Metadata response is reused while kcoord takes over many groups or transactional ids.
 	layoutFreshness = 50 * time.Millisecond
 	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
 	layoutPause = 30 * time.Second
@@ -200,8 +201,8 @@ func (l *Layout) HasSidecar(broker int32) bool {
 	return f != nil && f.HasSidecar(broker)
 }
 
-// NamesOtherSidecar reports whether the brokers send a name's clients to the sidecar of another broker. Before it returns
-// true, it asks the broker again, because the client may know of an election that this node has not seen yet.
+// NamesOtherSidecar reports whether the brokers send the clients of a group or transactional id to the sidecar of another broker.
+// Before it returns true, it asks the broker again, because the client may know of an election that this node has not seen yet.
 func (l *Layout) NamesOtherSidecar(name entity.Name, broker int32) bool {
 	if !l.isLedElsewhere(name, broker) {
 		return false
@@ -219,8 +220,8 @@ func (l *Layout) NamesOtherSidecar(name entity.Name, broker int32) bool {
 	}
 }
 
-// isLedElsewhere reports whether another broker with a sidecar leads the partition of a name. It returns false if this node's
-// view may be outdated, because serving the client is always safe.
+// isLedElsewhere reports whether another broker with a sidecar leads the partition that stores a group or transactional id. It
+// returns false if this node's view may be outdated, because serving the client is always safe.
 func (l *Layout) isLedElsewhere(name entity.Name, broker int32) bool {
 	f := l.facts.Load()
 	if f == nil || f.IsStale {

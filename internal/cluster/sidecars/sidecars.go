@@ -1,12 +1,13 @@
 // Package sidecars tells which brokers of a cluster have a sidecar, and whether that is enough.
 //
-// A broker without a sidecar is a data broker. It names the leaders of two internal topics as the coordinators, and asks
-// them about transactions. So all replicas of these topics need a sidecar, also on the listener between brokers. Any other
-// replica could take over, with only the mirror's offsets and none of the transactions.
+// A broker without a sidecar is a data broker. It treats the leaders of __consumer_offsets and __transaction_state as the
+// coordinators, and asks them about transactions. So all replicas of these topics need a sidecar, also on the listener between
+// brokers. A replica without one could become the coordinator. It would have only kcoord's mirrored offsets, and none of the
+// transactions.
 //
-// A [Layout] follows a running cluster, knows each broker's [State], and guards each take.
-// [Handover] decides when a sidecar gives up the leadership of
-// its quorum, and [Isolation] decides when its broker must stop.
+// A [Layout] follows a running cluster, and knows each broker's [State]. It checks the cluster before kcoord takes over a group
+// or transactional id. [Handover] decides when a sidecar gives up the leadership of its quorum, and [Isolation] decides when its
+// broker must stop.
 package sidecars
 
 import (
@@ -29,10 +30,11 @@ const (
 	TransactionsTopic = "__transaction_state"
 )
 
-// Placement has the brokers of a cluster, and the replicas of the two topics. All ids are sorted.
+// Placement lists the brokers of a cluster, and the replicas of __consumer_offsets and __transaction_state. All ids are sorted.
 type Placement struct {
 	Live []int32
-	// Replicas has the brokers with any replica, also those that are down. It lacks a topic that does not exist.
+	// Replicas maps each of the two topics to the brokers that host its replicas, including brokers that are down. It omits a
+	// topic that does not exist.
 	Replicas map[string][]int32
 	// InSync has the brokers with a replica in sync.
 	InSync []int32
@@ -80,12 +82,12 @@ func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error
 	return p, nil
 }
 
-// Coordinators returns the brokers with a replica of either topic.
+// Coordinators returns the brokers with a replica of __consumer_offsets or __transaction_state.
 func (p Placement) Coordinators() []int32 {
 	return distinct(slices.Concat(p.Replicas[OffsetsTopic], p.Replicas[TransactionsTopic]))
 }
 
-// Leader returns the broker that the brokers name as a coordinator, or -1.
+// Leader returns the broker that Kafka regards as the coordinator of a group or transactional id, or -1.
 func (p Placement) Leader(name entity.Name) int32 {
 	leaders := p.Leaders[OffsetsTopic]
 	if name.Kind == entity.Txn {

@@ -8,7 +8,7 @@ import (
 // State tells whether a broker has a sidecar, needs none, or lacks one. The admin API and the metrics show these words.
 type State string
 
-// The states of a broker that is not known to lack a sidecar.
+// The states that need no action from the operator.
 const (
 	Present   State = "present"
 	NotNeeded State = "not-needed" // it is a data broker beside coordinator brokers
@@ -79,8 +79,9 @@ func (f Facts) knowsListeners(broker int32) bool {
 	return len(ListenersOf(f.Settings[broker]).Advertised) > 0
 }
 
-// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. A broker whose node has gone
-// cannot, because it still sends its clients to that node. If isComplete is false, there may be more.
+// ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. It omits a broker whose sidecar
+// has stopped responding, because that broker still sends its clients to the sidecar. If isComplete is false, there may be more
+// such brokers.
 func (f Facts) ReplicasWithoutSidecar() (without []int32, isComplete bool) {
 	states := f.States()
 	isComplete = f.Err == nil && !f.AwaitsSidecars

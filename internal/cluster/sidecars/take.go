@@ -10,9 +10,9 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// CheckVerification guards the take of a transactional id. It returns true if the brokers ask kcoord to verify transactions.
-// If they do not, it fails only if the cluster has data brokers, if a broker does not answer, or if clients can bypass a sidecar
-// that takes its broker's ports.
+// CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers ask kcoord to
+// verify transactions. If they do not, it returns an error only in three cases: the cluster has brokers without a sidecar, a
+// broker does not answer, or clients can bypass a sidecar that shares its broker's ports.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
@@ -27,7 +27,8 @@ func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	return err == nil, err
 }
 
-// CheckOffsetsReplicas guards the take of a group. It fails if the brokers could send the group's clients past kcoord.
+// CheckOffsetsReplicas checks the cluster before kcoord takes over a group. It fails if the brokers could send the group's
+// clients past kcoord.
 func (l *Layout) CheckOffsetsReplicas() error {
 	f := l.forTake()
 	if f == nil {
@@ -63,7 +64,8 @@ func (l *Layout) forTake() *Facts {
 }
 
 const (
-	// settingsFreshness is how long the names of a take share the brokers' answers. No broker restarts in this time.
+	// settingsFreshness is how long the brokers' settings are reused while kcoord takes over many groups or transactional ids. No
+	// broker can restart within this time.
 	settingsFreshness = time.Second
 	settingsTimeout   = 5 * time.Second
 )

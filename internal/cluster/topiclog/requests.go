@@ -86,8 +86,8 @@ func prefersReplica(resp *kmsg.FetchResponse) bool {
 	return false
 }
 
-// verify asks whether the leader has the records before each part's position Verify (KIP-320). It sets End to -1 if the
-// leader does not know.
+// verify asks whether the leader still has all records before the position in each Part.Verify (KIP-320). It sets Part.End to -1
+// if the leader does not know.
 func (t Topic) verify(ctx context.Context, leader cluster.RequestorFunc, parts []*Part) {
 	if len(parts) == 0 {
 		return
@@ -148,8 +148,8 @@ func (t Topic) listOffsets(ctx context.Context, leader cluster.RequestorFunc, pa
 	return offsets
 }
 
-// markUnanswered gives each part the error of its request, or errMissing. It returns the parts by partition, so that the
-// caller can replace the error with each answer.
+// markUnanswered sets the error of each part to err, or to errMissing if err is nil. It returns the parts by partition, so that
+// the caller can replace the error of each partition that the response includes.
 func markUnanswered(parts []*Part, err error) map[int32]*Part {
 	byPartition := make(map[int32]*Part, len(parts))
 	for _, p := range parts {

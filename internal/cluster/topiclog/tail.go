@@ -22,7 +22,8 @@ type Position struct {
 type Part struct {
 	Partition int32
 	From      int64
-	// Verify is the furthest position that the caller has read from another leader, or zero.
+	// Verify is the furthest position that the caller has read from an earlier leader, or zero. Tail checks that the current
+	// leader has the records before it.
 	Verify Position
 
 	// Tail sets the other fields.

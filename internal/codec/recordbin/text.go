@@ -35,9 +35,9 @@ func repair(b []byte) []byte {
 	return out
 }
 
-// malformed returns the number of leading bytes of b that Java replaces with one U+FFFD. b starts with malformed UTF-8.
-// These bytes are the longest start of b with which a valid sequence could begin, and at least one byte. Encoded
-// surrogates are an exception: Java replaces all their bytes with one U+FFFD.
+// malformed returns the number of leading bytes of b that Java replaces with one U+FFFD. b starts with malformed UTF-8. These
+// bytes are the longest prefix of b that could begin a valid sequence, and at least one byte. Encoded surrogates are an
+// exception: Java replaces all their bytes with one U+FFFD.
 func malformed(b []byte) int {
 	lead := b[0]
 	switch {

@@ -14,7 +14,7 @@ type activity struct {
 	Rule       Rule
 	state      int64 // an index of states
 
-	// These are the times of the same names in Scanned.
+	// These fields copy the times with the same names in Scanned.
 	committed, rebalanced, rebalancingSince, retainedSince int64
 }
 

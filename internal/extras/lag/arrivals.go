@@ -12,7 +12,7 @@ import (
 const (
 	// arrivalStep is the precision to which recent arrivals are kept.
 	arrivalStep = 5_000
-	// keepArrivals is how long the arrivals of a partition outlast its latest known end.
+	// keepArrivals is how long the arrival times of a partition are kept after its end offset was last read.
 	keepArrivals = 10 * 60_000
 )
 
@@ -31,8 +31,8 @@ type arrival struct {
 	by    int64 // the latest possible time
 }
 
-// with returns the arrivals after a range that was read between askedAt and now. They start again if the topic was
-// created again, or its log was truncated.
+// with returns the arrivals, updated with a partition's range that was read between askedAt and now. It discards the earlier
+// arrivals if the topic was created again, or its log was truncated.
 func (a arrivals) with(r Range, askedAt, now int64) arrivals {
 	next := arrivals{r.TopicID, askedAt, a.spans}
 	switch n := len(a.spans); {
@@ -105,8 +105,8 @@ type wait struct {
 	isBounded bool  // it has arrived after the first computation, so its wait also has an upper bound
 }
 
-// waitOf compares the first waiting record's timestamp with its arrival. The argument age comes from that timestamp. It may
-// be unknownAge, and then only the arrival counts.
+// waitOf estimates how long the first waiting record has waited. The argument age comes from the record's timestamp, and counts
+// only if it agrees with the time at which kcoord saw the record arrive. It may be unknownAge.
 //
 // REQUIRES: the group has lag in this log.
 func (l *log) waitOf(records timeline.Waiting, age, now int64) wait {

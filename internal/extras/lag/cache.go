@@ -15,7 +15,8 @@ const (
 	reuseFactor = 9
 	// patience is how long Quick waits for a computation if it has an older result.
 	patience = 600 * time.Millisecond
-	// keepFor is how long Quick may use a result after the time of its reuse. It exceeds the usual intervals of scrapes.
+	// keepFor is how long Quick may still return a result after the period for its reuse has ended. It exceeds the usual
+	// intervals of scrapes.
 	keepFor = 90 * time.Second
 )
 
@@ -114,8 +115,8 @@ func (c *Cache) ForScrape(ctx context.Context, source Source) *Snapshot {
 	return cmp.Or(c.Recent(ended, source), old.result) // Recent starts the next computation if it is due
 }
 
-// Best is like Recent, but returns any older result if ctx ends first. It does not wait if that result was large, and
-// took longer than ctx has left.
+// Best is like Recent, but returns any older result if ctx ends first. It does not wait at all if the older result was large, and
+// its computation took longer than the time that ctx has left.
 func (c *Cache) Best(ctx context.Context, source Source) *Snapshot {
 	deadline, hasDeadline := ctx.Deadline()
 	if old := c.latestOf(source); hasDeadline && old != nil && !old.result.isSmall() && old.took > time.Until(deadline) {

@@ -21,19 +21,19 @@ import (
 // term.
 type Source interface {
 	Shards() int
-	// Scan visits each readable group of a shard. If it visits a moving group twice, the second visit counts. Several
-	// shards may be scanned at once. After an error, the visited groups count nevertheless.
+	// Scan visits each readable group of a shard. It may visit a group twice while the group moves between kcoord and the broker,
+	// and then the second visit counts. Several shards may be scanned at once. After an error, the visited groups still count.
 	Scan(shard int, visit func(Scanned)) error
 	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
 	// nevertheless. Several calls may run at once.
 	Ranges(topics []string) (Ranges, error)
 	// Lines answers queries about the timestamps of records, like timeline.Finder.
 	Lines([]timeline.Query) []*timeline.Line
-	// Reread visits the groups, one at a time, with a state that is at least as new as the call. The error says why some
-	// are missing. The argument began is the start of the computation.
+	// Reread visits the groups, one at a time, with a state that is at least as new as the call. The error says why some are
+	// missing. The argument began is the start of the computation.
 	//
-	// The scan is older than the ranges, and a watcher's copy is older still. So a computation asks the coordinator
-	// before it reports a loss or another severe finding.
+	// The offsets from Scan are older than the partitions' ranges, and the watcher's copy of the broker's offsets is older still.
+	// So a computation asks the coordinator again before it reports lost records or another severe finding.
 	Reread(began time.Time, groups []Suspect, visit func(Scanned)) error
 }
 
@@ -48,8 +48,8 @@ type Scanned struct {
 	// Unjudged says why the offsets are unknown, or is empty.
 	Unjudged string
 
-	// The offsets of a share group are its start offsets. ShareLags has the argument of OfShare for each of them.
-	// A negative one means that the broker has failed for the partition.
+	// The offsets of a share group are its start offsets. For each of them, ShareLags holds the lag that the broker has reported:
+	// see OfShare. A negative offset means that the broker has returned an error for the partition.
 	IsShare   bool
 	ShareLags map[timeline.Partition]int64
 
@@ -98,8 +98,8 @@ type computation struct {
 	hasDeletions bool // some log starts above 0
 }
 
-// audience is a kind of group, and a higher one is more important. The audience of a topic is the highest among the groups
-// that read it. Each audience has its own request for ranges: see findRanges.
+// audience ranks groups by importance: ignored groups, then the broker's groups, then kcoord's own. The audience of a topic is
+// the highest among the groups that read it. Each audience has its own request for ranges: see findRanges.
 type audience int
 
 const (
@@ -240,7 +240,7 @@ func (c *computation) findRanges(source Source) (Ranges, error) {
 	return all, err
 }
 
-// lacksEnds reports whether a partition of a topic may exist although it has no range.
+// lacksEnds reports whether the request for a topic's ranges has failed. If so, a partition without a range may still exist.
 func (c *computation) lacksEnds(topic int64) bool { return c.rangeErrors[c.audiences[topic]] != nil }
 
 // divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
@@ -258,7 +258,8 @@ func divide(n, workers int, do func(worker, i int)) error {
 	return cmp.Or(errs...)
 }
 
-// findLines gives a line to each log in which a group lags. It asks for the timestamps at the offsets of those groups.
+// findLines gets a timeline.Line for each partition in which a group lags. It asks for the timestamps at the offsets of those
+// groups.
 func (c *computation) findLines(source Source, workers int) error {
 	if !c.HasAges {
 		return nil

@@ -18,8 +18,8 @@ type Suspect struct {
 	IsShare    bool
 }
 
-// claim is the state of a group that leads to a severe finding. The finding is reported only if a second read agrees with
-// the claim. A claim with other values needs a new confirmation.
+// claim is the observed state of a group that would cause a severe finding. The finding is reported only if a second read of the
+// group shows the same state. If the state changes, it must be confirmed again.
 type claim struct {
 	hasMembers bool
 	value      int64 // the number of deleted offsets, or the stuck offset
@@ -40,7 +40,8 @@ func (all checks) confirms(id string, c claim) bool {
 	return has && found.claim == c && !found.isRefuted && found.failure == nil
 }
 
-// errNotReread is the failure of a new claim until the source visits its group. It stays if the source skips the group without an error.
+// errNotReread marks a new claim as unconfirmed until Source.Reread visits its group. The mark stays if Reread skips the group
+// without an error.
 var errNotReread = errors.New("the group has just changed")
 
 // inquiry collects the claims for one kind of finding, and then checks them with one call of Reread.
@@ -119,7 +120,8 @@ func (c *computation) deletedAfter(e entry) int64 {
 	return 0
 }
 
-// updateDeleted replaces a group's offsets with those of its second read, but only those below the start of their log.
+// updateDeleted updates those offsets of a group that are below the start of their log. It takes the new values from a second
+// read of the group.
 func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) {
 	at, _ := s.search(again.ID)
 	a, entries := c.readEntries(s.data[s.groups[at].at:], nil)

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// entry is a partition of a group during a computation. Until the lags are known, the data of a shard has for each group its
-// activity, the number of its entries, and the entries. Those of a topic are adjacent.
+// entry is a partition of a group during a computation. Until the lags are known, shard.data stores three things for each group:
+// its activity, the number of its entries, and the entries. The entries of one topic are adjacent.
 type entry struct {
 	topic     int64 // an index of Snapshot.topics
 	partition int64
@@ -27,7 +27,7 @@ const (
 	roleRead role = iota
 	// roleUnassigned: the records are lag, and also unassigned. The members subscribe to the topic, but none has the partition.
 	roleUnassigned
-	// roleLeft: the records are unassigned, but no lag. The group has left the topic: no member subscribes to the topic.
+	// roleLeft: the records count as unassigned, but not as lag. No member of the group subscribes to the topic any more.
 	roleLeft
 	// roleRest stands for all partitions of a subscribed topic that have neither an offset nor a member. Their records are unassigned.
 	roleRest

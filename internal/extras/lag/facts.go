@@ -59,14 +59,15 @@ func PositionOf(p *diagnosis.Partition) Position {
 type Past struct {
 	diagnosis.Past
 	ReadAt time.Time // zero: the history has many recent rebalances, but was not read
-	// Emptied is when the last member left, or zero. The scan does not know that of a group that is not in memory.
+	// Emptied is when the last member left, or zero. Source.Scan cannot report this time for a group that is not in memory.
 	Emptied time.Time
-	// Progress is valid while the group keeps this position and these members.
+	// Position and Rebalanced describe the group when its history was read. Progress stays valid until the group's position or
+	// its members change.
 	Position   Position
 	Rebalanced time.Time
 }
 
-// Rebalancing is a running rebalance of the broker, whose log has only the ends of rebalances.
+// Rebalancing is a running rebalance of a group at the broker. The broker's log shows a rebalance only when it ends.
 type Rebalancing struct {
 	Since    time.Time // when kcoord first saw it
 	Previous time.Time // the end of the previous one
@@ -105,7 +106,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
 	}
 	if past := e.Pasts[g.ID]; past != nil {
-		// The history may have found another partition whose offset stands.
+		// The history may show that the offset of another late partition does not move. If so, that partition counts as the
+		// slowest.
 		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() {
 			for p := range g.Late() {
 				if PositionOf(&p) == past.Position {

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// trendStep is the shortest time in milliseconds between the two earlier lags that a group keeps. The trend begins
-	// at the older one, so it spans several of a consumer's commits.
+	// trendStep is the shortest time in milliseconds between the two earlier samples of its lag that a group keeps. The trend
+	// begins at the older sample, so it spans several of a consumer's commits.
 	trendStep = 30_000
 	// minTrend is the shortest span of a trend, in milliseconds.
 	minTrend = 10_000
@@ -95,8 +95,8 @@ func (p *slowest) quietFor(now int64) int64 {
 	return 0
 }
 
-// consider notes a partition with lag, and makes it Group.slowest if it is the most likely one to be stuck. It prefers a partition
-// whose offset stands, because the one with the oldest record may well advance.
+// consider records a partition with lag, and makes it Group.slowest if it is the most likely one to be stuck. It prefers a
+// partition whose offset does not move, because the partition with the oldest record may well be advancing.
 func (g *Group) consider(p slowest) {
 	quiet, longest := p.quietFor(g.now), g.slowest.quietFor(g.now)
 	if quiet > 0 {
@@ -141,8 +141,8 @@ func (g *Group) sample() sample {
 	return s
 }
 
-// follow continues the trend, and the times stillSince, triedSince and waitingSince, from the same group in the previous computation.
-// That group is the zero value if there was none.
+// follow carries the trend, stillSince, triedSince and waitingSince over from the same group in the previous computation. The
+// argument previous is the zero value if that computation did not have the group.
 func (g *Group) follow(previous *Group) {
 	if g.isShare { // the broker does not say when its members have changed
 		g.rebalanced = previous.rebalanced
@@ -189,11 +189,12 @@ func (g *Group) follow(previous *Group) {
 	}
 }
 
-// sinceUnknown is the time of a loss that may be older than the first computation.
+// sinceUnknown is the value of lostSince if the group may have lost its records before the first computation.
 const sinceUnknown = -1
 
-// followLoss sets lostSince. A loss gets a time only if an earlier computation has seen the group without it. Otherwise the time would
-// move whenever the readers pause. With mayBeHidden, the group may have lost records that Total.lost does not count now.
+// followLoss sets lostSince, the time at which a computation first found that unread records of the group were deleted. It sets a
+// time only if an earlier computation has seen the group without lost records. Otherwise the time would change whenever nobody
+// asks for the lag for a while. mayBeHidden means that the group may have lost records that Total.lost does not count now.
 func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
 	switch {
 	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:

@@ -13,8 +13,8 @@ type outage struct {
 	isRunning   bool      // the latest computation has seen it
 }
 
-// follow returns the outage after one more computation. The watcher's problems continue an outage, but begin none, because
-// they also occur after each start of kcoord.
+// follow returns the outage, updated with one more computation. A failure to read the broker's groups extends an outage but never
+// begins one, because such failures also occur after each start of kcoord.
 func (o outage) follow(s *Snapshot, now time.Time) outage {
 	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
 	hasBrokerProblem := lacksEnds || s.BrokerUnknown != nil
@@ -35,8 +35,8 @@ func (o outage) explains(r diagnosis.Rebalance) bool {
 }
 
 // excuse removes the effects of an outage from a group's facts. It drops the rebalances that the outage explains. The group's
-// records count as waiting only from the outage's end, unless its offset had stood before. A long outage
-// excuses nothing, because it usually concerns only some partitions.
+// records count as waiting only from the outage's end, unless its offset was already stuck before the outage. A long outage
+// changes no facts, because it usually concerns only some partitions.
 func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause {
 		return

@@ -37,7 +37,8 @@ func (r Rules) Of(group string) Rule {
 }
 
 // find returns the operator's rule for a group. The groups of console tools are ignored by default. A rule that only sets
-// LateAfter applies to them only if its pattern names the tool. Otherwise a time for all groups would give them findings.
+// LateAfter applies to them only if its pattern names the tool. Otherwise a rule that sets LateAfter for all groups would turn on
+// findings for them too.
 func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {
@@ -58,7 +59,7 @@ func (s *Snapshot) IsThrowaway(g *Group) bool {
 	return !isListed
 }
 
-// IgnoresTopic reports whether a topic counts for no group.
+// IgnoresTopic reports whether a topic is left out of the lag of all groups.
 func (r Rules) IgnoresTopic(topic string) bool {
 	return slices.ContainsFunc(r.IgnoredTopics, func(p *regexp.Regexp) bool { return p.MatchString(topic) })
 }

@@ -63,7 +63,7 @@ func (s *Subscription) Topics() (topics []string) {
 	return topics
 }
 
-// IsUnassigned reports whether the group has members, and certainly none of them has a partition.
+// IsUnassigned reports whether the group has members, and it is certain that the partition is assigned to none of them.
 func (s *Subscription) IsUnassigned(p entity.TopicPartition) bool {
 	return s.knowsAssigned && !s.isAssigned(p)
 }
@@ -73,7 +73,8 @@ func (s *Subscription) isAssigned(p entity.TopicPartition) bool {
 	return is
 }
 
-// LacksAssignment reports whether a member may read partitions that are unknown. A group of another protocol reads only if it has offsets.
+// LacksAssignment reports whether a member may read partitions that kcoord does not know of. Members that do not use a consumer
+// protocol count only if the group has offsets.
 func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
 	return slices.ContainsFunc(s.members, func(m entity.Member) bool {
 		mayRead := hasOffsets || !m.IsForeign

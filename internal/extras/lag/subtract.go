@@ -109,8 +109,8 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 func (s *subtraction) addTopic(entries []entry) {
 	g, topic := &s.group, entries[0].topic
 	unknownBefore := g.unknown()
-	// Each partition with records counts as uncommitted until an entry has its offset. That includes partitions without a member,
-	// because a stuck consumer may have left.
+	// Each partition that contains records counts as uncommitted, until the loop finds the group's offset for it. That includes
+	// unassigned partitions, because a stuck consumer may have left.
 	t := Topic{uncommitted: int64(s.filled[topic])}
 	s.partitions = s.partitions[:0]
 	for i := range entries {

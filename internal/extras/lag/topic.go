@@ -50,7 +50,8 @@ func (t Topic) appendTo(v *varints, index int64) {
 // Unassigned returns the number of records that wait in partitions without a member, although the group has members.
 func (t Topic) Unassigned() int64 { return t.unassigned }
 
-// UnassignedLost is like Lost, for a topic that no member subscribes to. Lost is 0 there, because the group may have left it on purpose.
+// UnassignedLost is like Lost, for a topic that no member subscribes to. Lost is 0 for such a topic, because the group may have
+// stopped reading it on purpose.
 func (t Topic) UnassignedLost() int64 { return t.unassignedLost }
 
 // IsUnread reports whether the group lags in the topic, or has a partition with records but no offset.

@@ -12,8 +12,8 @@ type Total struct {
 	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
 	lost       int64 // see Lost
 	maybeLost  int64 // see MaybeLost
-	// recordAge is like age, but leaves out the partitions in which only a marker may wait. It is 0 if unknown.
-	// In a Snapshot, the observed arrival of a record overrules its timestamp.
+	// recordAge is like age, but leaves out the partitions in which the only waiting offset may be a transaction marker. It is 0
+	// if unknown. In a Snapshot, the observed arrival of a record overrules its timestamp.
 	recordAge int64
 }
 
@@ -60,8 +60,8 @@ func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) 
 	return t
 }
 
-// OfShare is like Of, for the start offset of a share group. Its members may have finished some of the later records, so the lag that
-// the broker has reported counts, unless that is negative. The start offset can be stale, so no records count as lost.
+// OfShare is like Of, for the start offset of a share group. Its members may have finished some of the later records, so OfShare
+// uses the lag that the broker has reported, unless that is negative. The start offset can be stale, so no records count as lost.
 func OfShare(offset, reported int64, log Range, line *timeline.Line, at int64) Total {
 	if reported == 0 {
 		offset = max(offset, log.End)
@@ -114,8 +114,8 @@ func (t Total) Lost() int64 { return t.lost }
 // MaybeLost returns the number of partitions in which a single offset was deleted, which may have been a record or a marker.
 func (t Total) MaybeLost() int64 { return t.maybeLost }
 
-// Age returns the age of the oldest record that waits for the group, in milliseconds. It ignores partitions
-// whose age is unknown, unless only those lag.
+// Age returns the age of the oldest record that waits for the group, in milliseconds. It ignores the partitions whose age is
+// unknown, unless no other partition has lag.
 func (t Total) Age() (millis int64, isKnown bool) {
 	return t.age, t.partitions > 0 && t.age != unknownAge
 }

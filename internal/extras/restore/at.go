@@ -48,8 +48,9 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
-// BeforeStart returns a time before all resets that a start of kcoord can hide from Undo. A commit shortly before the start has its
-// event, but Judge takes the consumer's next commits for those of its sender. The second result is false if the group came later.
+// BeforeStart returns a time that precedes every reset which Undo may miss because of a start of kcoord. A reset shortly before
+// the start has an event, but Judge mistakes the consumer's next commits for further commits of the same client. The second
+// result is false if the group was created after the start.
 func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
 	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
 		return start, false
@@ -62,7 +63,7 @@ func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExist
 	return start, true
 }
 
-// isBeginning reports whether an event has all offsets with which a group has begun at kcoord.
+// isBeginning reports whether an event lists all offsets that a group had when kcoord began to coordinate it.
 func isBeginning(e *history.Event) bool {
 	return e.Kind == history.Taken || e.Origin() == history.FirstCommit
 }
@@ -94,8 +95,9 @@ func isSampleOf(sample, p history.Position) bool {
 	return sample.IsSame(p)
 }
 
-// improve corrects the last known positions with the events since the time at, up to each partition's first exact change.
-// It returns the partitions of these events, and those whose offset has gone back at an unknown time.
+// improve uses the events since the time at to correct the last known positions. For each partition, it stops at the first event
+// that is not a periodic sample. It returns the partitions in these events, and the partitions whose offset has gone back at an
+// unknown time.
 func improve(known map[Partition]Target, events []history.Event, at time.Time) (seen, fallen map[Partition]bool) {
 	seen, fallen = map[Partition]bool{}, map[Partition]bool{}
 	isDecided := map[Partition]bool{}
@@ -111,7 +113,7 @@ func improve(known map[Partition]Target, events []history.Event, at time.Time) (
 				delete(known, p)
 				fallen[p] = true
 			}
-			// The offsets at the broker are unknown before a take.
+			// kcoord does not know which offsets the group had at the broker before kcoord took it over.
 			if isDecided[p] = e.Kind != history.Progress; !isDecided[p] || e.Kind == history.Taken {
 				continue
 			}
@@ -123,8 +125,8 @@ func improve(known map[Partition]Target, events []history.Event, at time.Time) (
 	return seen, fallen
 }
 
-// hasFallen reports whether an event finds an offset below its last known position. Then it went back at an unknown time,
-// for example while the history was off.
+// hasFallen reports whether an event shows that a partition's offset was already below its last known position. If so, the offset
+// went back at an unknown time, for example while the history was off.
 func hasFallen(e history.Event, c history.Change, known Target) bool {
 	found := c.Before.Offset
 	if e.Kind == history.Progress || e.Kind == history.Taken {
@@ -133,8 +135,8 @@ func hasFallen(e history.Event, c history.Change, known Target) bool {
 	return e.Count <= 1 && 0 <= found && found < known.Offset
 }
 
-// inHindsight improves on the last known position with a partition's first exact change since the time at. That
-// change may show that nothing has happened in between.
+// inHindsight tries to find a partition's position at the time at from its first recorded change since then. That change may show
+// that the offset did not move in between. If ok is false, the caller keeps the last known position.
 func inHindsight(e history.Event, c history.Change, at time.Time, known Target, isKnown bool) (_ Target, ok bool) {
 	next := Target{Position: c.Before, KnownAt: at}
 	switch {
@@ -149,7 +151,8 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 }
 
 // IsNewer reports whether a consumer has committed the group's first offsets after a time, and the history has no reset or
-// deletion since. A history that merely begins later starts with a sample, or with a change of an existing offset.
+// deletion since. It is false if only the history begins after that time. Such a history starts with a sample, or with a change
+// of an existing offset.
 func IsNewer(events []history.Event, at time.Time) bool {
 	known, hasBegun := map[Partition]bool{}, false
 	for _, e := range events {
@@ -170,7 +173,8 @@ func IsNewer(events []history.Event, at time.Time) bool {
 	return len(known) > 0
 }
 
-// WasUnwatched reports whether the broker owned the group at a time, and kcoord has recorded nothing there until then.
+// WasUnwatched reports whether kcoord had given the group back to the broker before a time, and had recorded nothing about it
+// between the give-back and that time.
 func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 	for _, e := range events {
 		switch {
@@ -184,8 +188,8 @@ func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 	return was
 }
 
-// LostTime returns the event that ends a time about which the history knows nothing, if that time includes the given one.
-// Its field Since is always set. The event is zero if there is none.
+// LostTime checks whether the time at lies in a period that the history does not cover. It returns the event that ends this
+// period, with the period's start in Since. The event is zero if there is no such period.
 func LostTime(events []history.Event, at time.Time) history.Event {
 	var latest time.Time
 	for _, e := range events {
@@ -204,7 +208,8 @@ func LostTime(events []history.Event, at time.Time) history.Event {
 	return history.Event{}
 }
 
-// isUndatedChange reports whether an event has a span of time, in which the offsets did something else than advance.
+// isUndatedChange reports whether an event is known only to lie within a period, and changed the offsets in some other way than
+// by ordinary progress.
 func isUndatedChange(e history.Event) bool {
 	hasExactTime := e.Since.IsZero() && e.Source != history.BrokerPoll
 	if hasExactTime || len(e.Changes) == 0 || isTopicDeletion(e) {

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// maxBatchPause is the longest time between two groups of a batch without a history.Command. Kafka's tool needs a few
-// requests for each group.
+// maxBatchPause is the longest time between the changes of two groups that still count as one batch, if no history.Command links
+// them. Kafka's tool needs a few requests for each group.
 const maxBatchPause = 750 * time.Millisecond
 
 // maxRemovalDelay is how long an open transaction may delay the removal of a missing topic's offsets. It is far above the usual
@@ -50,7 +50,7 @@ func ChangesOf(group string, events []history.Event, isSelected func(Partition) 
 	return found
 }
 
-// reverses reports whether each move of c exactly reverses a move of an earlier change.
+// reverses reports whether c sets each of its partitions back to exactly the offset from before an earlier change.
 func (c *change) reverses(earlier *change) bool {
 	for p, m := range c.moves {
 		if e, has := earlier.moves[p]; !has || m.After.Offset < 0 || m.After.Offset != e.Before.Offset || m.Before.Offset != e.After.Offset {
@@ -84,8 +84,9 @@ func (g *GroupChange) cause() cause {
 	return c
 }
 
-// Batch has the changes of one history.Command. Other changes form a batch if they have the same cause, and follow each other
-// closely, or if they finish the removal of a missing topic.
+// Batch holds the changes that one command has made in several groups. Changes with the same history.Command form a batch. Other
+// changes form one if they have the same cause and follow each other closely, or if they all remove the offsets of the same
+// missing topic.
 type Batch struct {
 	Changes []GroupChange // oldest first
 
@@ -110,8 +111,8 @@ func Batches(changes []GroupChange) (all []*Batch) {
 	return joinRemovals(all)
 }
 
-// joinRemovals adds the delayed removals of a missing topic to its first batch. If a group loses the same partition twice,
-// the topic has vanished again.
+// joinRemovals merges the batches that remove the offsets of the same missing topic, because some removals are delayed. If a
+// group loses the offset of the same partition twice, the topic has vanished again, and a new batch begins.
 func joinRemovals(all []*Batch) (joined []*Batch) {
 	type offset struct {
 		group string
@@ -151,8 +152,9 @@ func (b *Batch) IsAround(at time.Time) bool {
 	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
 }
 
-// HasSpared reports whether the stored events of a watched group show that the batch's client has not committed to it.
-// A commit gets an event if the previous one came from another client: see history.Habit.
+// HasSpared reports whether the stored events of a broker's group prove that the client behind the batch has not committed to
+// that group. Such a commit would have an event, because a commit gets one if the previous commit came from another client: see
+// history.Habit.
 func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	tool := b.Changes[0].Sender().ClientID
 	for _, e := range events {
@@ -167,8 +169,8 @@ func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	return knowsConsumer && !b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll })
 }
 
-// HasSparedOwn is like HasSpared for a group that kcoord owns. A start or an eviction forgets who commits. So a commit is sure to
-// get an event only if it has a tool's client id, and the previous one had none.
+// HasSparedOwn is like HasSpared for a group that kcoord owns. kcoord forgets a group's last committer when it restarts or evicts
+// the group. So a commit is sure to get an event only if it has a tool's client id, and the previous commit did not.
 func (b *Batch) HasSparedOwn(events []history.Event) bool {
 	followsTool := false
 	for _, e := range events {
@@ -198,7 +200,8 @@ func (b *Batch) Groups() (ids []string) {
 // IsExact reports whether the changes are known to belong together.
 func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
 
-// MayHaveRemovedAt reports whether the batch has the offsets of missing topics, and a removal at some time may belong to it.
+// MayHaveRemovedAt reports whether the batch removes the offsets of missing topics, and another such removal at the time at may
+// belong to it.
 func (b *Batch) MayHaveRemovedAt(at time.Time) bool {
 	return b.cause().isTopicMissing && b.First().Sub(at) <= maxBatchPause && at.Sub(b.First()) <= maxRemovalDelay
 }
@@ -221,13 +224,14 @@ func (b *Batch) cause() cause                       { return b.Changes[0].cause(
 func (b *Batch) isExpiry() bool                     { return b.cause().isExpiry }
 func (b *Batch) isSelected() bool                   { return b.has(func(c GroupChange) bool { return c.IsSelected }) }
 
-// mayBeUndo finds an undo of kcoord that has lost its author, because kcoord crashed before it had read the broker's records.
+// mayBeUndo reports whether the batch may be one of kcoord's own undos with no recorded author. The author is lost if kcoord
+// crashes before it has read the undo's records from the broker.
 func (b *Batch) mayBeUndo() bool {
 	return b.cause().by == history.Actor{} && !b.has(func(c GroupChange) bool { return !c.looksLikeUndo })
 }
 
-// mayContinue reports whether two batches may be parts of one command. It may be slow, it may have been repeated after a
-// failure, or some changes may have lost their author.
+// mayContinue reports whether two batches may be parts of one command. A command splits into several batches if it is slow, if it
+// is repeated after a failure, or if the author of some changes was not recorded.
 func (b *Batch) mayContinue(other *Batch) bool {
 	pause := max(b.First().Sub(other.Last()), other.First().Sub(b.Last()))
 	isSlow := pause <= maxPause && b.cause() == other.cause()

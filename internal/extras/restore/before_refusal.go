@@ -8,9 +8,10 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// BeforeRefusals returns the last known offsets from before a refused producer began its work. If the group had already committed
-// all offsets of one refusal by then, the result is from before that commit. A lower offset since then wins, because a transaction can
-// take back an auto-commit. It leaves out the offsets of earlier topics than those whose ids idOf returns.
+// BeforeRefusals returns a group's last known offsets from before a refused producer began its work. If the group had by then
+// already committed all offsets of a refused commit, the result is from before the group did so. If a later event sets a lower
+// offset, that offset wins, because a transaction can take back an auto-commit. The result omits the offsets of a topic that was
+// created again, which idOf shows by returning another id.
 func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]int64 {
 	before := events
 	if i := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(began) }); i >= 0 {
@@ -37,7 +38,8 @@ func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]
 	return offsets
 }
 
-// countBefore returns the number of events up to the last one after which a refused offset was not reached.
+// countBefore returns the number of events that came before the group reached all offsets in refused for the last time. It
+// returns len(events) if the group has not reached them.
 func countBefore(events []history.Event, refused map[Partition]int64) (count int) {
 	notReached := maps.Clone(refused)
 	for i, e := range events {

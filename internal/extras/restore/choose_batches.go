@@ -10,7 +10,8 @@ import (
 // Choice says which batches an undo of many groups reverses. It is zero if the history has none. The oldest batches come first.
 type Choice struct {
 	Batches []*Batch
-	// Nearby has changes that may belong to the chosen batch, and Later has the other batches since. Neither is reversed.
+	// Nearby lists the batches that may belong to the same command as the chosen one. Later lists the other batches that came
+	// after it. The undo reverses neither list.
 	Nearby, Later []*Batch
 
 	// Unclear says why the operator must choose among Candidates. The other fields are zero then.
@@ -32,8 +33,8 @@ func filter(all []*Batch, keep func(*Batch) bool) []*Batch {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Batch) bool { return !keep(b) })
 }
 
-// ChooseLatest chooses the latest batch that was meant for several groups. An undo is no batch, so the choice stays the same
-// if the operator repeats an interrupted one.
+// ChooseLatest chooses the latest batch that was meant for several groups. An undo never counts as a batch, so the choice stays
+// the same if the operator repeats an interrupted undo.
 func ChooseLatest(all []*Batch) Choice {
 	selected := filter(all, (*Batch).isSelected)
 	accidents := filter(selected, func(b *Batch) bool { return !b.isExpiry() && (b.IsForMany() || !b.IsDoubtful()) })
@@ -88,7 +89,7 @@ func (c *Choice) doubt() string {
 	return ""
 }
 
-// IsClear reports whether an undo would take the batch for one accident, without a question.
+// IsClear reports whether an undo would treat the batch as one accident, without asking the operator to choose.
 func (b *Batch) IsClear() bool {
 	alone := Choice{Batches: []*Batch{b}}
 	return !b.isExpiry() && alone.doubt() == ""

@@ -7,7 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Clock knows the times that do not give the order of events, because a clock has gone back. Set Now before the first use.
+// Clock finds the periods in which timestamps do not give the order of events, because the system clock has gone back. Set Now
+// before the first use.
 type Clock struct {
 	Now time.Time
 
@@ -46,19 +47,22 @@ func (c *Clock) addRepeated(from, to time.Time) {
 	c.repeated = append(c.repeated, span{from, to})
 }
 
-// MayBeTooLate reports whether an entry with a time may be older than entries with earlier times.
+// MayBeTooLate reports whether a timestamp may come from a clock that was ahead. If so, its entry may be older than entries with
+// earlier timestamps.
 func (c *Clock) MayBeTooLate(at time.Time) bool {
 	return at.After(c.Now) || slices.ContainsFunc(c.repeated, func(s span) bool { return at.After(s.from) && !at.After(s.to) })
 }
 
-// CanSplitAt reports whether the times tell which events came before a moment of the past.
-// A clock that was ahead has also moved the entries from before a repeated span, by at least its length.
+// CanSplitAt reports whether the timestamps show reliably which events came before a past time. They do not in a span that the
+// clock has passed twice. Nor do they in an equally long span before it, because the clock was already ahead by at least that
+// much.
 func (c *Clock) CanSplitAt(at time.Time) bool {
 	isNear := func(s span) bool { return at.Sub(s.from).Abs() <= s.to.Sub(s.from) }
 	return at.After(c.undatedUntil) && !slices.ContainsFunc(c.repeated, isNear)
 }
 
-// Timeline returns the argument for At and LostTime. Its times agree with the log, and it has no samples of the future.
+// Timeline prepares events for At and LostTime. It adjusts their times to the order of the log, and drops the samples that are
+// dated in the future.
 func (c *Clock) Timeline(events []history.Event) []history.Event {
 	events = slices.Clone(history.InOrder(events))
 	for i, at := range history.OrderedTimes(events) {

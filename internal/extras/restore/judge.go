@@ -14,9 +14,9 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 // LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
 type LogStarts func(topics []string) map[Partition]history.Position
 
-// Judge gives the commits among the events their final kinds, verdicts, doubts and standings. It removes those that no undo offers.
-// The argument current is a sample of the group's offsets now. Judge calls starts at most once. The result has the
-// order of the log.
+// Judge decides for each commit among the events whether it was ordinary work or, for example, a reset. It sets the commit's
+// Kind, Verdict, Doubt and Standing, and removes the commits that no undo would offer to reverse. The argument current is a
+// sample of the group's offsets now. Judge calls starts at most once. The result has the order of the log.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
 	events = history.InOrder(applyDismissals(events))
 	moves, tracks := make([][]move, len(events)), make(map[Partition]track, len(current.Changes))
@@ -79,7 +79,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 	return judged
 }
 
-// applyDismissals replaces the dismissals by marks on their events.
+// applyDismissals removes the events of the kind Dismissal, and sets IsDismissed in the events that they name.
 func applyDismissals(events []history.Event) []history.Event {
 	isDismissed := map[history.EventID]bool{}
 	for i := range events {
@@ -97,7 +97,8 @@ func applyDismissals(events []history.Event) []history.Event {
 	return events
 }
 
-// findDeleted sets crossesStart for the moves that pass the present start of their log. auto.offset.reset causes such moves.
+// findDeleted sets crossesStart for each change of an offset that passes the present start of its log. auto.offset.reset causes
+// such changes.
 func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	topics := map[string]bool{}
 	for p, t := range tracks {
@@ -116,7 +117,7 @@ func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	}
 }
 
-// addStarts gives the moves the log starts that kcoord has stored for them.
+// addStarts attaches each stored log start offset to the change of an offset that has passed it.
 func addStarts(tracks map[Partition]track, events []history.Event) {
 	for _, e := range events {
 		for _, s := range e.Starts {
@@ -137,7 +138,8 @@ func IsPurged(topic string) bool {
 // IsOtherTopic reports whether two topic ids are known, and differ.
 func IsOtherTopic(a, b [16]byte) bool { return IdentityOf(a, b) == OtherTopic }
 
-// review has the moves of one commit, and judges them together. Its methods return the kind Committed for ordinary work.
+// review holds the changes of all partitions in one commit, and judges them together. Its methods return the kind Committed for
+// ordinary work.
 type review []move
 
 func (v review) any(is func(*move) bool) bool {
@@ -184,7 +186,7 @@ func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	return e
 }
 
-// standing decides what kcoord may claim about a commit that has its final kind.
+// standing decides whether a commit is a fact, a suspicion or ordinary work. The event's kind must be final.
 func (v review) standing(e *history.Event) history.Standing {
 	isSameConnection := e.Source == history.Coordinated && !v.any(func(m *move) bool { return m.Committer != history.SameCommitter })
 	hasEpochs := !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.After.LeaderEpoch >= 0 })
@@ -274,7 +276,8 @@ func (v review) isRunningMember() bool {
 	return v[0].event.Sender().IsMember() && v.any(func(m *move) bool { return m.wentOn || m.Committer == history.SameCommitter })
 }
 
-// pastDeleted makes an event a jump over deleted records. It is doubtful if the consumer may have read them before their deletion.
+// pastDeleted marks an event as a jump over deleted records. It adds a doubt if the consumer may have read the records before
+// their deletion.
 func (v review) pastDeleted(e history.Event) history.Event {
 	e.Kind = history.Jump
 	switch {
@@ -293,13 +296,14 @@ func (v review) pastDeleted(e history.Event) history.Event {
 	return e
 }
 
-// resumesAfterTool reports whether a move looks like a consumer's first commit after a reset or an undo.
+// resumesAfterTool reports whether a change of an offset looks like a consumer's first commit after a reset or an undo.
 func (m *move) resumesAfterTool() bool {
 	return m.followsTool && (m.event.Sender().IsMember() || (m.step()/2 <= m.expected && !m.dropsEpoch()))
 }
 
-// isFarBack reports whether a move goes back by several usual steps. It is false for the two ways in which consumers go back by
-// themselves: a late commit follows a rebalance, or a job that keeps its offsets elsewhere overwrites a reset.
+// isFarBack reports whether an offset goes back by several times the size of an ordinary commit. That excludes the two ways in
+// which consumers go back by themselves: a late commit after a rebalance, and a job that keeps its offsets elsewhere and
+// overwrites a reset.
 func (m *move) isFarBack() bool {
 	return m.isBack() && !m.followsReset && m.step()/history.JumpFactor >= m.usual
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Mistake is a change of offsets that is a fact, and that no operator has reversed. Its Result is the one that an undo of it gets. A skip
-// includes the resets that directly follow it, because only an undo of the skip recovers the records.
-// A change that an operator has confirmed is no mistake.
+// Mistake is a change of offsets with the standing history.Fact that no operator has reversed or confirmed. Its Result is what an
+// undo of it would do. A change that skips records also includes the resets that directly follow it, because only an undo of the
+// skip recovers the records.
 type Mistake struct {
 	Result
 	// IsDefault means that Undo chooses it. HasUniqueTime means that UndoAt finds it by the time Reverses.At.
@@ -18,7 +18,7 @@ type Mistake struct {
 	MaySkip bool
 	// Latest is the time of the latest change that it includes.
 	Latest time.Time
-	// Events has the events of all these changes. A dismissal of them ends the mistake.
+	// Events identifies the events of all changes that the mistake includes. The mistake ends when an operator dismisses them.
 	Events []history.EventID
 }
 
@@ -63,8 +63,9 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 	return found
 }
 
-// candidate is a change that may be a Mistake. It loses the partitions in which it was reversed.
-// A confirmed change is no mistake, but stays in the ledgers, so that its undo is none either.
+// candidate is a change that may be a Mistake. A partition is removed from it when a later change reverses it there. A change
+// that an operator has confirmed is no mistake. It still stays in the ledgers, so that its undo does not count as a mistake
+// either.
 type candidate struct {
 	*change
 	isDefault, maySkip, isPartlyReversed bool
@@ -77,7 +78,7 @@ const maxLedger = 256
 // ledger follows the changes of one partition in their order, to find those that a later change has reversed or replaced.
 type ledger struct {
 	open openChanges
-	// others has the offsets before the changes that are no mistakes.
+	// others holds the partition's offset from before each change that is not a mistake.
 	others []int64
 }
 
@@ -92,8 +93,8 @@ type openChange struct {
 	wasDeletion bool
 }
 
-// add records the move of c in a partition. It deletes the partition from the changes that c reverses, and from c itself unless
-// that stays open.
+// add records how c has changed a partition. It deletes the partition from the earlier changes that c reverses. It also deletes
+// the partition from c if c only reverses, repairs or continues an earlier change there, or changes nothing.
 func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 	m, count := c.moves[p], len(l.open)
 	from := l.open.returnsTo(c, p, since)
@@ -136,8 +137,8 @@ func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Off
 
 func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 
-// include merges the move of a later reset into a recent skip or deletion, unless consumers have worked in between.
-// An undo of that reset is merged too.
+// include merges a later reset of a partition into a recent change that skipped records or deleted the offset. It does not if
+// consumers have committed in between. An undo of that reset is merged too.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
 	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // a cure ends that one, but not the reset
 		return false
@@ -173,7 +174,7 @@ func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
 		if m := earlier.moves[p]; m.Before.Offset == m.After.Offset && m.Before.Metadata != c.moves[p].After.Metadata {
 			continue
 		}
-		// An offset of 0 proves little, because every reset to the start of a log has it.
+		// A match at offset 0 proves little, because any reset to the start of a log can set that offset.
 		if to >= 0 && to == earlier.moves[p].Before.Offset && (to > 0 || c.Origin().IsRepair() || earlier.first().After(since)) {
 			return i
 		}

@@ -19,7 +19,7 @@ type Target struct {
 	history.Position
 	// KnownAt is a time at which the partition had this position.
 	KnownAt time.Time
-	// IsSample means that the group may have been further at the wanted time.
+	// IsSample means that the position comes from a periodic sample, so the group may have been further at the requested time.
 	IsSample bool
 	// IsStart means the start of the log. The other fields say nothing then.
 	IsStart bool
@@ -28,15 +28,17 @@ type Target struct {
 // Result says where the partitions go. The lists are sorted.
 type Result struct {
 	Targets map[Partition]Target
-	// Reverses is the change that the targets reverse. Count is the number of its requests. At leaves it zero.
+	// Reverses is the change that the targets reverse. Its field Count is the number of its requests. The function At leaves
+	// Reverses zero.
 	Reverses history.Event
-	// Continued has the targets whose offset is no longer the one that the change has left.
+	// Continued lists the partitions in Targets whose offset has moved again since the reversed change.
 	Continued []Partition
 	// These partitions get no target.
 	CaughtUp []Partition // the change moved them back, and the consumers have read those records again
 	Created  []Partition // the change gave them their first offset, and the consumers have gone on
 	Unknown  []Partition // At does not know their positions
-	// Candidates has the changes that may be meant, oldest first, if Undo cannot tell. The other fields are zero then.
+	// Candidates lists the changes that the operator may mean, oldest first, if Undo cannot choose one. The other fields are zero
+	// then.
 	Candidates []history.Event
 	// Nearby is a change of other partitions shortly before Reverses, or zero.
 	Nearby history.Event
@@ -66,9 +68,9 @@ func hasNoAuthor(e history.Event) bool {
 
 // Deleted returns the last offsets of a group before its latest deletion or expiry. Reverses is zero if there was none.
 //
-// Offsets expire one by one before their group does, and a group without offsets expires soon. So Deleted goes back from
-// the end until it finds offsets, and includes those that have expired before them. The broker does not say why it has removed an
-// offset, so every removal without a known author may be an expiry.
+// Offsets expire one by one before their group does, and a group without offsets expires soon. So Deleted searches backward from
+// the group's end for the last offsets that it lost, and adds the offsets that expired earlier. The broker does not say why it
+// has removed an offset, so every removal without a known author may be an expiry.
 func Deleted(events []history.Event, current map[Partition]int64) Result {
 	r := Result{Targets: map[Partition]Target{}}
 	lost, isSeen := map[Partition]history.Change{}, map[Partition]bool{}
@@ -105,8 +107,8 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 	return r
 }
 
-// Missing returns the partitions that have lost their offsets, and get none from the result of Undo or Deleted. Losses before
-// the reversed change count only if that is a loss too, because offsets expire one by one.
+// Missing returns the partitions that have lost their offsets, and that r does not restore. The argument r is a result of Undo or
+// Deleted. A loss before the reversed change counts only if that change also removed offsets, because offsets expire one by one.
 func Missing(events []history.Event, r Result, current map[Partition]int64) []Partition {
 	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
 	missing := map[Partition]bool{}

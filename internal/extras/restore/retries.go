@@ -9,10 +9,11 @@ import (
 // After a timeout, librdkafka can send an old commit after a newer one. The offset then goes back a little, and the consumer's next
 // commit makes up for that.
 
-// retryGrace is how long such a step back may stand before it counts as a rewind. Consumers commit every five seconds by default.
+// retryGrace is how long a consumer has to commit its previous offset again, before a small step back counts as a rewind.
+// Consumers commit every five seconds by default.
 const retryGrace = 8 * time.Second
 
-// IsUndecided reports whether a judged event can become a fact without any further event.
+// IsUndecided reports whether a judged event is a suspicion that can become a fact just because time passes.
 func IsUndecided(e history.Event) bool {
 	return e.Standing == history.Suspicion && e.Verdict == history.MayBeRetry
 }
@@ -36,7 +37,8 @@ func (t track) findRetries() {
 	}
 }
 
-// excuseRetry lowers the standing of a consumer's commit that goes back like a late retry.
+// excuseRetry treats a consumer's commit as ordinary or as a mere suspicion, if it moves offsets back like the late retry of an
+// old commit.
 func (v review) excuseRetry(e history.Event, now time.Time) history.Event {
 	switch {
 	case !v.any((*move).isBack), v.any(func(m *move) bool { return m.isBack() && !m.mayBeRetry }):

@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Identity says whether a position belongs to the topic that has its name now.
+// Identity says whether an old position belongs to the current topic of that name, or to an earlier topic that was deleted.
 type Identity uint8
 
 const (

@@ -8,7 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// move is the change of one partition in an event, with what the partition's other changes say about it.
+// move is the change of one partition's offset in one event. Its other fields hold conclusions from the partition's earlier and
+// later changes.
 type move struct {
 	*history.Change
 	event *history.Event
@@ -26,7 +27,7 @@ type move struct {
 	usual    int64 // the records in an ordinary commit; 0: unknown
 	pace     int64 // like usual, but at least the steps directly before and after this one
 	expected int64 // like pace, but with the backlog after a pause
-	// Steps are naturally large while a consumer reads records again, and in its first commit after a reset.
+	// These flags explain a large step: the consumer reads records again, or this is its first commit after a reset.
 	isRereading, followsReset bool
 	followsTool               bool              // like followsReset, but the state machine has already recorded a Reset or a deletion
 	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
@@ -51,7 +52,7 @@ func (m *move) step() int64 {
 	return max(to-from, from-to)
 }
 
-// client names a sender across its connections and member ids.
+// client identifies the sender of commits across its connections and member ids.
 type client struct {
 	principal, id string
 	isMember      bool
@@ -61,7 +62,7 @@ func clientOf(e *history.Event) client {
 	return client{e.Sender().Principal, e.Sender().ClientID, e.Sender().IsMember()}
 }
 
-// track has the moves of one partition, oldest first.
+// track lists the changes of one partition's offset, oldest first.
 type track []*move
 
 // link sets the fields next and wentOn. The argument current is nil if the partition has no offset now.
@@ -76,14 +77,15 @@ func (t track) link(current *history.Position) {
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
 		}
-		// Any other committer would have had an event. But trimming keeps a Reset longer than the events after it.
+		// If the offset has advanced without an event, the same client has committed again, because another client's commit would
+		// have an event. That does not hold after a Reset, because trimming keeps a Reset longer than the events after it.
 		hasFurtherCommits := m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
 		m.wentOn = m.wentOn || hasFurtherCommits
 	}
 }
 
-// findOutsiders finds the tools that take over from members. A script or a web page may keep its connection for several
-// resets, so a second or third commit does not make it a consumer.
+// findOutsiders finds the commits of tools in a partition that members have committed before. A script or a web page may keep its
+// connection for several resets, so a second or third commit does not make it a consumer.
 func (t track) findOutsiders() {
 	const mostCommits = 3
 	for i, m := range t {
@@ -104,8 +106,8 @@ func (t track) findOutsiders() {
 	}
 }
 
-// toolRun counts the forward commits of one client with a tool's id, until a consumer commits the partition. Repeats are those that
-// have the same committer as the commit before.
+// toolRun counts the forward commits of one client that has a tool's client id. The count ends when a consumer commits an offset
+// for the partition. The field repeats counts the commits from the same member or connection as the commit before.
 type toolRun struct{ commits, repeats int }
 
 // isConsumer reports whether an application commits through an admin client, as MirrorMaker does.
@@ -143,16 +145,16 @@ func (t track) countToolRuns(consumers map[client]bool) {
 	}
 }
 
-// A batch job commits once in each run. It is a consumer after so many runs in a row with one client id, or after so many
-// runs of the usual size with any.
+// A batch job commits once in each run. It counts as a consumer after runsOfOneClient runs in a row with the same client id, or
+// after runsOfAnyClient runs of the usual size with any client ids.
 const (
 	runsOfOneClient = 3
 	runsOfAnyClient = 5
 )
 
-// findConsumers adds the clients that have committed several times on one connection, or have come again and again. The client that has created the offset
-// counts too, unless another one has turned out to be the consumer. So does the first one in the broker's log, which may lack
-// the earlier commits.
+// findConsumers adds the clients that count as consumers of the partition. These have committed several times on one connection,
+// or have returned again and again. If no client has kept committing, the client of the partition's first commit counts. For a
+// group at the broker, that is the first commit in the broker's log, which may lack earlier ones.
 func (t track) findConsumers(consumers map[client]bool) {
 	var visitors []client
 	var latest client
@@ -168,7 +170,7 @@ func (t track) findConsumers(consumers map[client]bool) {
 			continue
 		}
 		c := clientOf(m.event)
-		// Its sender's previous commit has needed no event.
+		// The same client made the previous commit too, and that commit was ordinary enough to get no event.
 		wasOrdinary := m.event.Source == history.Coordinated && m.Committer == history.SameCommitter && (i == 0 || !t[i-1].leadsTo(m))
 		if m.wentOn || wasOrdinary || m.event.IsTransactional() {
 			consumers[c], hasOne = true, true
@@ -248,7 +250,8 @@ func (m *move) dropsEpoch() bool {
 // minRateTime is the shortest time over which a rate means anything.
 const minRateTime = 10 * time.Second
 
-// backlog returns the records that arrive in a time, at the rate of the commits without events that follow m.
+// backlog estimates how many records arrive within the duration in. It takes the rate from the ordinary commits that follow m,
+// which have no events.
 func (m *move) backlog(in time.Duration) int64 {
 	records, took := m.next.Offset-m.After.Offset, m.next.Committed.Sub(m.event.At)
 	if m.After.Offset < 0 || records <= 0 || took < minRateTime {
@@ -257,8 +260,8 @@ func (m *move) backlog(in time.Duration) int64 {
 	return int64(min(float64(records)*in.Seconds()/took.Seconds(), 1<<60))
 }
 
-// measure compares each move with the ordinary work before and after it. It sets usual, pace and expected, and the flags that follow
-// from them.
+// measure compares each change of the offset with the ordinary commits before and after it. It sets the fields usual, pace and
+// expected, and the flags that follow from them.
 func (t track) measure(isConsumer func(*move) bool) {
 	var usual, highest int64
 	var steady *move // the latest move whose sender has gone on for some time
@@ -310,11 +313,11 @@ func (t track) measure(isConsumer func(*move) bool) {
 	t.findOtherSenders()
 }
 
-// hasSuccessor reports whether the sender of a move has committed the partition again.
+// hasSuccessor reports whether the client that made the commit t[i] has committed an offset for this partition again.
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
-// findOtherSenders sets isOtherSender for the moves that may come from a tool with the consumer's client id. A move counts if
-// its sender commits only once, and if the previous sender kept committing or was such a sender too.
+// findOtherSenders sets isOtherSender for the commits that may come from a tool with the consumer's client id. It marks a commit
+// whose client commits only once, if the previous client kept committing or was marked too.
 func (t track) findOtherSenders() {
 	if t.oftenCommitsOnce() {
 		return
@@ -329,7 +332,7 @@ func (t track) findOtherSenders() {
 		isOther := m.Committer > history.SameCommitter || hasOtherHost
 		wasSteadyBeforeRestart := previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter || wasSteadyBeforeRestart
-		// Such a move may be the consumer's last commit on a new connection, so it must not hide the next one.
+		// A marked commit may in fact be the consumer's last one, on a new connection. So the commit after it can be marked too.
 		m.isOtherSender = isOther && (wasSteady || previous.isOtherSender)
 	}
 }
@@ -356,8 +359,8 @@ func (m *move) leadsTo(next *move) bool {
 		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
 }
 
-// stepAfter returns the step of the next commit by the same sender, or 0. If the usual step is unknown too, it
-// returns the sender's whole progress after this commit.
+// stepAfter returns how far the next commit of the same client has advanced the offset, or 0. If there is no such commit and the
+// usual step is unknown, it returns the client's whole progress after t[i].
 func (t track) stepAfter(i int) int64 {
 	m := t[i]
 	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
@@ -369,7 +372,8 @@ func (t track) stepAfter(i int) int64 {
 	return 0
 }
 
-// excuseBursts clears the jumps that are common in the partition: several others are at least half as large.
+// excuseBursts stops treating a commit as a jump if jumps are common in the partition, that is, if several others are at least
+// half as large.
 func (t track) excuseBursts() {
 	const others = 3
 	var steps []int64
@@ -389,22 +393,23 @@ func (t track) excuseBursts() {
 	}
 }
 
-// hasPassedLost reports whether the offset is known to have been below the start of its log. A start that kcoord saw just after
-// the commit counts only for a large step, because a consumer at the start of a log reads records just before their deletion.
+// hasPassedLost reports whether the previous offset is known to have been below the start of its log. If kcoord saw that start
+// only just after the commit, the commit must also be a large step. That is because a consumer at the start of a log reads
+// records just before their deletion.
 func (m *move) hasPassedLost() bool {
 	isUnexplained := m.isLarge() && !m.isRereading && !m.followsTool
 	return m.start != nil && (m.start.WasSeenBefore || isUnexplained)
 }
 
-// isPastDeleted reports whether a move looks like the work of auto.offset.reset.
+// isPastDeleted reports whether a change of an offset looks like the work of auto.offset.reset.
 func (m *move) isPastDeleted() bool {
 	passesStoredStart := m.start != nil && !m.isRereading
 	passesPresentStart := m.crossesStart && m.mayBePastDeleted()
 	return m.hasPassedLost() || passesStoredStart || passesPresentStart
 }
 
-// mayBePastDeleted reports whether the present start of the log can tell anything about a move. Retention later passes through
-// every step.
+// mayBePastDeleted reports whether it makes sense to compare a commit with the present start of its log. For most commits it does
+// not, because retention sooner or later moves the start through the range of every commit.
 func (m *move) mayBePastDeleted() bool {
 	isRunningMember := m.event.Sender().IsMember() && m.Committer == history.SameCommitter
 	return m.event.IsCommit && m.isForward() && m.isLarge() && !isRunningMember && !IsPurged(m.Topic)

@@ -16,7 +16,8 @@ const (
 	// maxIncident is the time within which changes may belong to one incident. Undo ignores a small single commit that is so close to a
 	// clearer change.
 	maxIncident = time.Hour
-	// maxQuietTime is the longest time between two commits that pass the same refusal. Each partition waits for its next record.
+	// maxQuietTime is the longest time between two commits that skip the records of the same refused commit. It is long, because
+	// a partition gets its commit only when its next record arrives.
 	maxQuietTime = 24 * time.Hour
 	// maxOpen is how many changes can have their requests interleaved.
 	maxOpen = 8
@@ -35,7 +36,8 @@ func Undo(events []history.Event, current map[Partition]int64) Result {
 	return r
 }
 
-// isBurst reports whether an event is a large step of a running member. It must not hide an accident.
+// isBurst reports whether an event is only an unusually large commit of a running member. Such an event must not hide an earlier
+// accident from an undo.
 func isBurst(e history.Event) bool {
 	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Verdict == history.MuchFurther && e.Sender().IsMember()
 }
@@ -74,8 +76,9 @@ func choose(all []*change, current map[Partition]int64) Result {
 	return candidates(all, open)
 }
 
-// oldestCoversAll reports whether only weak suspicions have followed a certain change within maxIncident, and an undo of that
-// change goes back at least as far as theirs. It then skips no record, whichever of them the operator means.
+// oldestCoversAll reports whether an undo of the oldest candidate is safe, whichever candidate the operator means. The oldest
+// must be certain, and the others must be weak suspicions within maxIncident of it. Its undo must also go back at least as far as
+// each of theirs, so that it skips no record.
 func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
 	oldest := all[open[len(open)-1]]
 	if oldest.Doubt != history.Certain {
@@ -248,7 +251,8 @@ func (c *change) includes(e *change) bool {
 	return c.Kind == e.Kind && c.HasSameCause(&e.Event)
 }
 
-// isUnknownMembersRewind reports whether a member has gone back with its first commit after a start. It then looks like a tool.
+// isUnknownMembersRewind reports whether a member has moved offsets back with its first commit after a start of kcoord. Such a
+// member looks like a tool, because kcoord does not know the previous committer.
 func (c *change) isUnknownMembersRewind() bool {
 	isKnown := func(m history.Change) bool { return m.Committer != history.UnknownCommitter }
 	return c.Source == history.Coordinated && c.Sender().IsMember() && !c.Sender().HasToolID() && c.GoesBack() && !slices.ContainsFunc(c.Changes, isKnown)

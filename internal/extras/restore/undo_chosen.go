@@ -8,9 +8,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// UndoChosen is like Undo, for the changes that ChangesOf shows with some times. Each selected partition goes back to its
-// position before the first of them, unless it was already brought back. So a repeated undo does only the remaining work.
-// The result changedAgain has the targets that a tool or an operator has changed since.
+// UndoChosen is like Undo, but reverses the changes at the given times, as ChangesOf reports them. Each selected partition goes
+// back to its position before the first of these changes, unless it was already brought back. So a repeated undo does only the
+// remaining work. The result changedAgain lists the partitions that a tool or an operator has changed since.
 func UndoChosen(events []history.Event, times []time.Time, isSelected func(Partition) bool, current map[Partition]int64) (_ Result, changedAgain []Partition) {
 	var merged *change
 	fates := map[Partition]*fate{}
@@ -61,17 +61,19 @@ type fate struct {
 	mayHaveReturned          bool // the latest change went back to Before, but the coordinator may not serve it
 }
 
-// confirmsReturn reports whether the current offset shows that the coordinator has served the return.
+// confirmsReturn reports whether the current offset proves that a change back to the old offset has taken effect at the
+// coordinator.
 func (f *fate) confirmsReturn(now int64) bool {
 	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }
 
-// hasCaughtUp reports whether the change went back, and consumers at an offset have read those records again.
+// hasCaughtUp reports whether the change moved the offset back, and consumers that are now at the given offset have read those
+// records again.
 func (f *fate) hasCaughtUp(offset int64) bool {
 	return !f.isChangedAgain && 0 <= f.After.Offset && f.After.Offset < f.Before.Offset && f.Before.Offset <= offset
 }
 
-// follow applies the partition's move in a later change.
+// follow updates the fate with a later change of the same partition.
 func (f *fate) follow(later *change, m history.Change) {
 	isUndo := later.Origin() == history.Undone
 	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. Such a commit has no author.

@@ -23,10 +23,10 @@ type Name struct {
 	ID   string
 }
 
-// Entity makes the types that embed a Name requests of both machines.
+// Entity lets a type that embeds a Name serve as a request to both state machines, that of groups and that of transactional ids.
 func (n Name) Entity() (id string, one bool) { return n.ID, true }
 
-// Topic returns Kafka's internal topic for the names of a kind. Its leaders coordinate them.
+// Topic returns Kafka's internal topic for groups or for transactional ids. The leaders of its partitions are the coordinators.
 func Topic(k Kind) string {
 	if k == Txn {
 		return "__transaction_state"

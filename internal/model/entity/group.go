@@ -5,11 +5,11 @@ type Member struct {
 	Topics   []string // that it subscribes to by name
 	Pattern  string   // the regular expression that it subscribes to, or ""
 	Assigned []TopicPartitions
-	// MayReadAny means that its subscription is unknown.
+	// MayReadAny means that the member's subscription is unknown.
 	MayReadAny bool
 	// HasUnnamedTopics means that Assigned lacks some topics, because their names are unknown.
 	HasUnnamedTopics bool
-	// IsForeign means that it does not use a protocol of consumers. The workers of Kafka Connect are an example.
+	// IsForeign means that the member does not use a consumer protocol. The workers of Kafka Connect are an example.
 	IsForeign bool
 }
 

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Partition returns the partition of a name among n, as Kafka does for its internal topics. It uses Java's hash of the
-// string, which hashes UTF-16 units.
+// Partition maps a group or transactional id to one of n partitions, as Kafka does for its internal topics. It uses Java's hash
+// of the string, which hashes UTF-16 units.
 func Partition(id string, n int) int32 {
 	var h int32
 	for i := 0; i < len(id); {

@@ -19,7 +19,8 @@ func AttachBroker(resp, broker *kmsg.ApiVersionsResponse, meansCluster bool) {
 	}
 }
 
-// OfBroker returns the arguments of AttachBroker. The result broker is nil for an older kcoord.
+// OfBroker reads from kcoord's response what AttachBroker has added. The result broker is nil if an older kcoord sent the
+// response.
 func OfBroker(resp *kmsg.ApiVersionsResponse) (broker *kmsg.ApiVersionsResponse, meansCluster bool) {
 	isOwnScope := false
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {

@@ -61,7 +61,8 @@ func Level(versions *kmsg.ApiVersionsResponse, name string) int16 {
 	return 0
 }
 
-// Cause is the value of upgrade.Change.By when kcoord's records follow the cluster. No command of kcoord undoes such a change.
+// Cause is the value of upgrade.Change.By when kcoord changes its records' version because the cluster's features have changed.
+// No command of kcoord undoes such a change.
 type Cause interface {
 	// Undo says how to set the cluster's levels back, or returns "" if that is unknown.
 	Undo() string

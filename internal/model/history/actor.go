@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// AnyMember is the MemberID of Event.Presumed if the group had members, but none is known to have had the partitions.
+// AnyMember is the MemberID of Event.Presumed if the group had members, but kcoord does not know which of them had the event's
+// partitions.
 const AnyMember = "?"
 
 type actorKey struct{}

@@ -6,12 +6,14 @@ import (
 	"github.com/kcoord/kcoord/internal/codec/varint"
 )
 
-// maxMetadata limits the metadata of all offsets in one event, in bytes. The rest of a change is smaller than the record
-// of Kafka that it describes. An event must fit well into the 16 MiB that a name may take on disk, where it is stored twice.
+// maxMetadata limits the metadata of all offsets in one event, in bytes. The rest of a change needs no limit, because it is
+// smaller than Kafka's record for the same offset. An event is stored twice, and must fit well into the 16 MiB that a group may
+// take on disk.
 const maxMetadata = 2 << 20
 
-// A stored position begins with these flags. Each says that a field differs from the previous position of the same side,
-// and follows. Numbers are stored as differences.
+// A stored position begins with these flags. A flag says that its field follows, because it differs from the same field in the
+// previous change. Before is compared with the previous Before, and After with the previous After. Numbers are stored as
+// differences.
 const (
 	hasOffset = 1 << iota
 	hasCommitted
@@ -80,7 +82,7 @@ func decodeChanges(b []byte) (_ []Change, ok bool) {
 	return append([]Change(nil), changes...), !r.IsDamaged
 }
 
-// A stored context is two bytes: the relation with the flag below, and the usual step.
+// A Context is stored in two bytes. The first holds the Relation and isDatedBit, and the second holds the usual Step.
 const (
 	relationBits = 0x07
 	isDatedBit   = 0x08
@@ -107,7 +109,7 @@ func decodeContexts(b []byte, changes []Change) (ok bool) {
 	return true
 }
 
-// readPosition turns the previous position of a side into the next one.
+// readPosition reads the next Before or After into p, which must hold the same field of the previous change.
 func readPosition(r *varint.Reader, p *Position) (flags byte) {
 	if b := r.Bytes(1); len(b) == 1 {
 		flags = b[0]

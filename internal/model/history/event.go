@@ -23,19 +23,21 @@ type Event struct {
 	Txn       *Txn       // only for the events of a transactional id
 	// IsCommit means that the event is a client's commit, and that its kind is only a first impression.
 	IsCommit bool
-	// Since is the start of the lost time, for the kinds Restored and Gap. For a poll, it is the time of the previous one.
-	// Zero means unknown.
+	// Since is the start of the period that the history lacks, for the kinds Restored and Gap. For an event that a poll of the
+	// broker has found, it is the time of the previous poll. Zero means unknown.
 	Since  time.Time
 	Source Source
-	// Presumed stands in for By in an event of the broker, whose log names no senders. It is the member that had the
-	// partitions, or the one that came or went. For other commits it only tells senders apart. Never show it as the author.
+	// Presumed replaces By in an event of a group at the broker, because the broker's log does not say who sent a request. It is
+	// the member that had the partitions, or the one that joined or left. For a commit without such a member, it serves only to
+	// tell different senders apart. Never show it as the author.
 	Presumed Actor
 	// Successor is the member that had a partition of a refused commit at that time. It is zero if that is unknown.
 	Successor Actor
-	// Starts has log starts that an earlier commit has passed. Such an event has the kind Committed, and no changes.
-	// restore.Judge moves them to the Jump.
+	// Starts lists the log start offsets that an earlier commit has jumped over. An event with Starts has the kind Committed, and
+	// no changes. restore.Judge attaches them to that earlier commit, which it reports as a Jump.
 	Starts []LogStart
-	// Dismisses has the events of a Dismissal. It names each one, so that no clock can make it cover a later event.
+	// Dismisses lists the events that a Dismissal covers. It uses ids instead of a time, so that a wrong clock cannot make it
+	// cover a later event.
 	Dismisses []EventID
 	// IsDismissed is never stored. It is a result of restore.Judge.
 	IsDismissed bool
@@ -50,13 +52,14 @@ type Event struct {
 // EventID tells an event from the others of its group. It is stored, so its formula never changes.
 type EventID int64
 
-// ID returns the id of an event that was read from the history. A repetition gives the event a new id.
+// ID returns the id of an event that was read from the history. The id changes when a repetition of the event is counted in the
+// same record.
 func (e *Event) ID() EventID {
 	const timeBits = 42
 	return EventID(e.At.UnixMilli() ^ int64(e.Place.Sequence<<timeBits))
 }
 
-// Standing says what kcoord may claim about an event.
+// Standing says how sure kcoord is that an event was more than a consumer's ordinary work.
 type Standing uint8
 
 const (
@@ -64,7 +67,8 @@ const (
 	Fact Standing = iota
 	// Suspicion is a commit that may be an accident. The history shows it, and its Detail says "may have".
 	Suspicion
-	// Ordinary is a consumer's work. Only an undo offers it, because a tool can behave like a consumer.
+	// Ordinary means that a commit looks like a consumer's work. Only an undo lists such a commit, because a tool can behave like
+	// a consumer.
 	Ordinary
 )
 
@@ -90,7 +94,7 @@ func (e *Event) GoesBack() bool {
 	return slices.ContainsFunc(e.Changes, func(c Change) bool { return 0 <= c.After.Offset && c.After.Offset < c.Before.Offset })
 }
 
-// EndsLostTime reports whether the history lacks the time before the event.
+// EndsLostTime reports whether the event marks the end of a period that the history does not cover.
 func (e *Event) EndsLostTime() bool { return e.Kind == Restored || e.Kind == Gap }
 
 // Doubt says how well an event can be told from the ordinary work of consumers. It decides whether an undo may choose the event.
@@ -152,6 +156,7 @@ type Rebalance struct {
 	IsInterrupted bool
 	// Joined and Left are the ids of the members that came and went since the previous rebalance. Long lists are cut.
 	Joined, Left []string
-	// LeftBecause has the predicate of a sentence for members in Left, such as "sent no heartbeat in time". The broker stores none.
+	// LeftBecause says why each member in Left has gone, in a phrase such as "sent no heartbeat in time". The broker's log has no
+	// such reasons.
 	LeftBecause map[string]string
 }

@@ -10,12 +10,12 @@ import (
 type Committer struct {
 	// client is a hash of the principal and the client id. It lacks the host, which often changes in a restart.
 	client uint16
-	// session tells the members of one client id apart, or else its connections.
+	// session tells the members with the same client id apart. For a client that is not a member, it identifies the connection.
 	session          uint16
 	isMember, isTool bool
 
-	// Only MayContinue uses these fields. host is a hash. mayHaveReconnected means that the client has its own client id, and has not
-	// fetched offsets on this connection: see HasFetched.
+	// Only MayContinue uses these fields. host is a hash. mayHaveReconnected means that the client id is neither a tool's nor a
+	// library's default, and that the client has not fetched offsets on this connection: see HasFetched.
 	host               uint16
 	mayHaveReconnected bool
 }
@@ -50,7 +50,7 @@ func hash(texts ...string) uint16 {
 type Commit struct {
 	By Committer
 	At time.Time
-	// HadMembers means that the group has had members, but the sender is none.
+	// HadMembers means that the group has had members, but the commit's sender is not a member.
 	HadMembers bool
 	// IsPending means that the commit takes effect later, with its transaction.
 	IsPending bool
@@ -65,15 +65,15 @@ func (c *Commit) MayBeOrdinary(causes Cause) bool {
 	return causes&(GoesBack|LooksLikeTool) == 0 && (c.IsPending || !c.By.isTool)
 }
 
-// Habit says who commits a partition, and how far. It selects the commits that get an event: those that move the offset
-// back, come from another committer than before, or move much further than before. It also selects a tool's Edit.
-// It judges nothing: see restore.Judge.
+// Habit remembers who commits offsets for a partition, and how far a commit usually advances. It selects the commits that get an
+// event: those that move the offset back, come from another committer than before, or move much further than before. It also
+// selects a tool's Edit. restore.Judge decides later what these commits were.
 //
-// In kcoord's own groups, a Habit is soft state, and the zero value means unknown. Package group then judges the commit
-// as a whole, and leaves out the event if it is ordinary.
+// In kcoord's own groups, a Habit is soft state, and the zero value means unknown. For an unknown habit, package group judges the
+// commit as a whole, and leaves out the event if it is ordinary.
 //
-// Two counters limit the events, and each goes down by one in every period. They have several limits, so that a common
-// cause cannot hide a rare one.
+// Two counters limit the events, and each goes down by one in every period. Different causes have different limits, so that a
+// common cause cannot hide a rare one.
 type Habit struct {
 	client, session      uint16 // of the latest Committer; client is 0 if that is unknown
 	step                 Step   // the usual one; it follows a larger step faster than a smaller one
@@ -105,7 +105,8 @@ const (
 	hasClientTime                        // see Commit.HasClientTime
 	hasMoved                             // the latest commit has moved the offset, or is a tool's Edit
 	isNoted                              // the latest commit has an event
-	// The commit after an event shows whether the sender keeps committing, and at which pace. So the limits do not apply to it.
+	// The commit after an event shows whether the sender keeps committing, and at which pace. So these flags give that commit an
+	// event even if the counters have reached their limits.
 	awaitsNewCommitter // record the next commit if it has another committer
 	awaitsAny          // record the next commit in any case
 )
@@ -113,14 +114,16 @@ const (
 // period is the time in which each counter of a Habit goes down by one.
 const period = 30 * time.Minute
 
-// A change of the committer gets an event only while Habit.newCommitters is below the limit for its kind.
+// A commit from a new committer gets an event only while Habit.newCommitters is below one of these limits. The limit depends on
+// whether the committer is a new session, a new client or a tool.
 const (
 	maxNewSessions = 8 // also limits the commits of a tool on one connection
 	maxNewClients  = 16
 	maxTools       = 32
 )
 
-// A step is a jump if it exceeds JumpFactor times the usual one, and MinJump. After freeJumps, the factor grows.
+// A commit is a jump if it advances the offset by more than MinJump records, and by more than JumpFactor times the usual amount.
+// After freeJumps recent jumps, the required factor grows.
 const (
 	JumpFactor = 4
 	MinJump    = 16
@@ -131,17 +134,20 @@ const (
 type Cause uint8
 
 const (
-	// GoesBack has no limit here, because a restore relies on these events. See Journal.Repeat.
+	// GoesBack means that the commit moves the offset back. Habit never suppresses these events, because a restore of offsets
+	// relies on them. See Journal.Repeat.
 	GoesBack Cause = 1 << iota
-	// LooksLikeTool means that a tool's client id has taken over, or a client that is no member has taken over from one.
+	// LooksLikeTool means that a client with a tool's client id has replaced the previous committer, or that a non-member has
+	// replaced a member.
 	LooksLikeTool
 	isNewCommitter // another committer has taken over, or a tool commits again
 	isJump         // the step is much larger than the usual one
 	needsContext   // restore.Judge needs the whole commit, but no counter grows
 )
 
-// Follow returns the habit after a commit has changed the offset, and the causes for an event. The argument committed
-// is the time of the previous offset. If any partition of the commit has a cause, the caller must call Note for all.
+// Follow returns the habit after a commit has changed the offset, and the reasons why the commit needs an event. The argument
+// committed is the time of the previous offset. If any partition of the commit has a reason, the caller must call Note on the
+// habits of all its partitions.
 func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Cause) {
 	if h.newCommitters|h.jumps != 0 && h.flags&hasClientTime == 0 {
 		const ms = int64(period / time.Millisecond)
@@ -241,7 +247,8 @@ func (h *Habit) relationTo(client, session uint16, isMember bool) Relation {
 	return SameCommitter
 }
 
-// Note counts the event of a commit. All its partitions count it, so that the limits hold for any number of them.
+// Note counts the event of a commit against the habit's limits. Each partition of the commit counts it, so that the limits hold
+// however many partitions a commit has.
 func (h *Habit) Note(causes Cause) {
 	const most = 200
 	var flags habitFlags
@@ -263,7 +270,8 @@ func (h *Habit) Note(causes Cause) {
 // IsUnusual reports whether the latest commit needs an event, even if it has not moved this offset back.
 func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
 
-// Context returns what the habit says about a change that leads to the habit next.
+// Context returns the Context to store with a change of the offset. The receiver is the habit before the change, and next is the
+// habit after it.
 func (h Habit) Context(next Habit) Context {
 	return Context{h.relationTo(next.client, next.session, next.flags&byMember != 0), h.step, h.flags&isDated != 0}
 }
@@ -322,7 +330,8 @@ func (s Step) Records() int64 {
 	return int64(4+s&3) << min(s/4-1, 60)
 }
 
-// follow returns the usual step after one more. A single jump raises it only fourfold, so that it cannot hide the next one.
+// follow returns the usual step, updated with the step of one more commit. A single jump raises it at most fourfold, so that one
+// jump cannot hide the next.
 func (s Step) follow(next Step) Step {
 	const fourfold = 8
 	switch {

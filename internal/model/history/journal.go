@@ -21,7 +21,8 @@ const (
 	maxRunBytes = 16 << 10
 )
 
-// Journal turns the exact events of one shard into records. It is soft state of a machine, and deterministic.
+// Journal turns the events of one shard into records. It does not handle the periodic samples of offsets. It is soft state of a
+// state machine, and deterministic.
 type Journal struct {
 	sequence uint64
 	runs     []run // the least recently repeated one first
@@ -47,9 +48,9 @@ func (j *Journal) Add(name entity.Name, e Event) (Record, Written) {
 	return written(j.nextKey(name, e), e, 0)
 }
 
-// Repeat is like Add, for events that a client can cause in a tight loop. After a few events that differ only in their
-// times and positions, it overwrites the latest record until RepeatWindow ends. That record has the positions before its
-// first event, and the lowest ones after any of them. Repeat may change e.Changes.
+// Repeat is like Add, for events that a client can cause in a tight loop. After a few events that differ only in their times and
+// positions, it overwrites the latest record until RepeatWindow ends. That record keeps the positions from before the first event
+// that it counts, and the lowest positions after any of these events. Repeat may change e.Changes.
 func (j *Journal) Repeat(name entity.Name, e Event) (Record, Written) {
 	j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return e.At.Sub(r.began) >= RepeatWindow || e.At.Before(r.key.At) })
 	r := run{signature: signature(e), began: e.At}

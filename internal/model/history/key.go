@@ -11,13 +11,13 @@ import (
 // KeyPrefix begins the keys of all history records. They are private records, but they are not loaded with their entity.
 const KeyPrefix = "kcoord.own.h"
 
-// Stream is a class of history records. It comes first in a key, so that one scan finds a stream's records of all names.
-// The values are stored, so they never change.
+// Stream is a class of history records. It comes first in a key, so that one scan finds a stream's records for all groups and
+// transactional ids. The values are stored, so they never change.
 type Stream byte
 
 // The streams that the state machines write. Each record is one Event.
 const (
-	// Events has all exact events except those of Deletions.
+	// Events holds all events, except the periodic samples of offsets and the events in Deletions.
 	Events Stream = 'e'
 	// Deletions has the events that end a group in kcoord: GroupDeleted, GroupExpired and GivenBack.
 	Deletions Stream = 'd'
@@ -26,8 +26,8 @@ const (
 // RecentSamples has one record for each group, with its latest samples. Package historystore writes it.
 const RecentSamples Stream = 'r'
 
-// Watched has the state of the broker's groups, from which their next events follow. Its keys are no Key, and the limits
-// of the history do not apply to it.
+// Watched holds the last seen state of the broker's groups, from which kcoord derives their next events. Its keys do not have the
+// format of Key, and the limits of the history do not apply to it.
 const Watched Stream = 'w'
 
 // WatchedGroups returns the prefix of the keys that end with the id of a watched group.
@@ -42,7 +42,7 @@ func GroupOfKey(key []byte) (id string, ok bool) {
 	return k.ID, ok && k.Kind == entity.Group
 }
 
-// Key is the key of a history record. The records of a name in a stream sort by At, and then by Sequence.
+// Key is the key of a history record. In a stream, the records of one group or transactional id sort by At, and then by Sequence.
 type Key struct {
 	Stream Stream
 	entity.Name
@@ -57,7 +57,7 @@ const MaxID = 1<<15 - 1
 // Prefix returns the prefix of the stream's keys.
 func (s Stream) Prefix() []byte { return append([]byte(KeyPrefix), byte(s)) }
 
-// PrefixOf returns the prefix of a name's keys in the stream. The id must not exceed MaxID.
+// PrefixOf returns the prefix of the stream's keys for one group or transactional id. The id must not exceed MaxID.
 func (s Stream) PrefixOf(name entity.Name) []byte {
 	b := append(make([]byte, 0, idAt+len(name.ID)+keySuffix), KeyPrefix...)
 	b = binary.BigEndian.AppendUint16(append(b, byte(s), byte(name.Kind)), uint16(len(name.ID)))

@@ -7,7 +7,8 @@ type Kind uint8
 
 // The events of a group.
 const (
-	// Progress is a sample of ordinary commits. All other events are exact.
+	// Progress is a periodic sample of the offsets that ordinary commits have set. Each of the other kinds records one particular
+	// occurrence.
 	Progress Kind = iota + 1
 	// Reset is a change by an operator or a tool, in any direction.
 	Reset
@@ -25,12 +26,13 @@ const (
 	CommitRefused
 	// Committed is an unusual commit that moves no offset back: see Habit. Readers judge it, and never show this kind.
 	Committed
-	// Restored ends a time that the history has lost, because the log was restored or recovered.
+	// Restored marks the end of a period that the history has lost, because the log was restored or recovered.
 	Restored
 	// Jump and SingleCommit are never stored. They are results of restore.Judge.
 	Jump
 	SingleCommit
-	// Gap ends a time whose commits compaction had removed from the broker's log before kcoord read them.
+	// Gap marks the end of a period that the history does not cover reliably. For example, compaction has removed commits from
+	// the broker's log before kcoord read them, or the history was off.
 	Gap
 	// Dismissal is an operator's statement that some events need no attention. The API does not show it.
 	Dismissal
@@ -92,7 +94,7 @@ func KindNamed(name string) Kind {
 	return 0
 }
 
-// KindsOf returns the sorted kinds of some classes. No classes stand for all.
+// KindsOf returns the sorted kinds of some classes. Without arguments, it returns the kinds of all classes.
 func KindsOf(classes ...Class) (found []Kind) {
 	for k, row := range kinds {
 		if len(classes) == 0 || slices.Contains(classes, row.class) {

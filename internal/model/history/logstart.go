@@ -6,8 +6,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// LogStart says that a commit has moved an offset from below the start of its log to that start or further. kcoord saw the
-// start before the commit, or within seconds after it. A later look proves nothing, because retention passes through every commit.
+// LogStart says that a commit has moved an offset from below the start of its log to that start or further. kcoord saw the start
+// before the commit, or within seconds after it. A start that it sees later proves nothing, because retention sooner or later
+// moves the start through the range of every commit.
 type LogStart struct {
 	Topic     string
 	Partition int32

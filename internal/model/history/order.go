@@ -12,9 +12,9 @@ type Place struct {
 	Sequence uint64
 }
 
-// SetPlace gives a stored event its Place, if a state machine has written it. Other keys have sequence numbers that say nothing
-// about the log. The watcher orders its events by their times instead, which it keeps from going back. Their
-// sequence numbers only say which of them are older than an exception: see orderWatched.
+// SetPlace gives a stored event its Place, if a state machine has written it. The sequence numbers of other events say nothing
+// about the order in the log. The watcher's events are ordered by their times instead, which the watcher keeps from going back.
+// Their sequence numbers only show which of them were written before the clock went back: see orderWatched.
 func (e *Event) SetPlace(at time.Time, sequence uint64) {
 	if e.Source != Coordinated {
 		e.Place.Sequence = sequence
@@ -34,8 +34,8 @@ func (e *Event) rank() uint64 {
 	return e.Place.Sequence
 }
 
-// OrderedTimes returns a time for each event of a group that agrees with the log. That is Event.At, unless the clock has
-// gone back since. Then it is the earliest time of a later event.
+// OrderedTimes returns a time for each event of a group, so that the times agree with the order in the log. That time is normally
+// Event.At. If the clock went back after an event, the event gets the earliest time of any later event.
 func OrderedTimes(events []Event) []time.Time {
 	times := make([]time.Time, len(events))
 	var ordered []int

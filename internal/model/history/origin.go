@@ -78,7 +78,8 @@ var origins = [...]struct {
 	FirstCommit:    {phrase: "first commit", reversedBy: anyUndo, isByClient: true},
 }
 
-// OriginOf derives the origin of an event. Each plan has an author, so its reason cannot pose as a change by kcoord or the brokers.
+// OriginOf derives the origin of an event from its kind and its Detail. An operator's plan can set any Detail. But a plan always
+// has an author, so its event cannot pose as a change by kcoord or the brokers.
 func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 	named := originNamed(text)
 	switch {
@@ -119,7 +120,7 @@ func (e *Event) Origin() Origin { return OriginOf(e.Kind, e.By != Actor{}, e.Det
 // Phrase returns the Detail that gives an event the origin. For RestoredTo, use RestoreReason.
 func (o Origin) Phrase() string { return origins[o].phrase }
 
-// IsRepair reports whether an operator has gone back with the help of the history.
+// IsRepair reports whether an operator has brought earlier offsets back from the history.
 func (o Origin) IsRepair() bool { return origins[o].isRepair }
 
 // IsReversible reports whether an undo of one group can reverse the change.

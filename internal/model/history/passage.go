@@ -2,9 +2,9 @@ package history
 
 import "slices"
 
-// Passage announces a request that changes a group at the broker, so that its event can name the author. The sender
-// announces it twice with the same ID: before the broker gets it, and with its Outcome. Nodes of a quorum exchange it, so
-// its fields never change.
+// Passage announces that kcoord forwards a request that changes a group at the broker, so that the history's event can name the
+// author. The forwarding node announces it twice with the same ID: before the broker gets the request, and again with its
+// Outcome. Nodes of a quorum exchange this type, so its fields never change.
 type Passage struct {
 	ID         uint64
 	Outcome    Outcome

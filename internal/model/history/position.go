@@ -10,7 +10,7 @@ func (p Position) IsSame(other Position) bool {
 	return isSameTopic && p.Offset == other.Offset && p.LeaderEpoch == other.LeaderEpoch && p.Metadata == other.Metadata
 }
 
-// KeepsOffset reports whether a change concerns at most the other parts of the position.
+// KeepsOffset reports whether a change leaves the offset as it is. It may still change other fields, such as the metadata.
 func KeepsOffset(c Change) bool { return c.Before.Offset == c.After.Offset }
 
 // Edit says what a commit does to the leader epoch and the metadata of a position.

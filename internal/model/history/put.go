@@ -10,18 +10,20 @@ import (
 // Record is a history record. A nil Value deletes it.
 type Record struct{ Key, Value []byte }
 
-// Put writes or deletes history records in one step. Both machines handle it without loading an entity, whoever owns the
-// name, and even if the history is turned off. The name only selects the shard. The records must not change until the
-// reply, which is nil. A Put without records waits until all earlier steps are durable.
+// Put writes or deletes history records in one step. The state machines of groups and of transactional ids both handle it. They
+// do not load the group or id, which only selects the shard. Put works whether kcoord or the broker owns the group or id, and
+// even if the history is turned off. The records must not change until the reply, which is nil. A Put without records waits until
+// all earlier steps are durable.
 type Put struct {
 	entity.Name
 	Records []Record
 }
 
-// Entity makes Put a request of both machines.
+// Entity makes Put a request to both state machines, that of groups and that of transactional ids.
 func (p Put) Entity() (id string, one bool) { return p.ID, false }
 
-// Written is an effect of both machines. It reports that the record of an exact event is durable.
+// Written is an effect that the state machines of groups and of transactional ids emit. It reports that the record of an event is
+// durable. Periodic samples of offsets have no such effect.
 type Written struct {
 	Key
 	Bytes int // of the key and the value; for a repeated event, by how much they have grown
@@ -41,8 +43,8 @@ const (
 	IsExpiry
 )
 
-// HintOf returns the hint for an event. A forward step has none while the usual step is unknown, because all groups have
-// such steps at their start and after a restart.
+// HintOf returns the hint for an event. A forward commit gets no hint while the usual size of the group's commits is unknown,
+// because every group has such commits at its start and after a restart.
 func HintOf(e *Event) Hint {
 	isJump := func(c Change) bool {
 		step := c.After.Offset - c.Before.Offset

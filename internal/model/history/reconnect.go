@@ -2,8 +2,9 @@ package history
 
 import "time"
 
-// HasFetched is a bit that callers of NewCommitter add to the number of a connection. It means that the client may have fetched offsets
-// there. A consumer does that when it starts, and may then pass deleted records. It does not when it only reconnects.
+// HasFetched is a bit that callers of NewCommitter add to the number of a connection. It means that the client may have fetched
+// offsets on that connection. A consumer fetches offsets when it starts, and may then jump over deleted records. It does not
+// fetch them when it only reconnects.
 const HasFetched = 1 << 63
 
 // MaxStartPause is the longest time between a group's commits before and after a start of kcoord, if both count as the work of one
@@ -26,14 +27,14 @@ func (h Habit) IsOf(c Committer) bool {
 // HasCommitter reports whether the last committer is known.
 func (h Habit) HasCommitter() bool { return h.client != 0 }
 
-// Presume gives a habit without a committer this one.
+// Presume records c as the last committer, unless the habit already has one.
 func (h *Habit) Presume(c Committer) {
 	if !h.HasCommitter() {
 		h.setCommitter(c)
 	}
 }
 
-// AwaitsNext reports whether restore.Judge needs the next commit to judge the latest one, if it comes from this committer.
+// AwaitsNext reports whether a next commit from c needs an event, because restore.Judge needs it to judge the latest commit.
 func (h Habit) AwaitsNext(c Committer) bool {
 	return h.flags&awaitsAny != 0 || h.flags&awaitsNewCommitter != 0 && !h.IsOf(c)
 }
@@ -59,7 +60,7 @@ func (h Habit) IsUsual(step int64) bool {
 	return usual > 0 && max(step, usual)/JumpFactor <= min(step, usual)
 }
 
-// Reconnect moves the habit to a new connection, if it is settled with the earlier one.
+// Reconnect makes the habit treat a new connection as its committer. It does nothing unless IsSettledWith(earlier) is true.
 func (h *Habit) Reconnect(earlier, now Committer) {
 	if h.IsSettledWith(earlier) {
 		h.session = now.session

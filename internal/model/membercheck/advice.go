@@ -10,8 +10,8 @@ import (
 // CureCommand returns the command that ends the refusals of a group.
 func CureCommand(group string) string { return shell.Command("kcoord groups cure %s", group) }
 
-// libraries has the change with which each library names a member, by the start of its default client id. Those without a
-// change cannot name one.
+// libraries describes Kafka client libraries by the prefix of their default client id. The field change says how an application
+// can name its group member in transactional commits. It is empty if the library cannot do that.
 var libraries = []struct{ clientID, name, change string }{
 	{"producer-", "the Java client", "use subscribe(), and pass consumer.groupMetadata() to sendOffsetsToTransaction"},
 	{"rdkafka", "librdkafka", "use subscribe(), and pass the current consumer_group_metadata() each time"},
@@ -21,7 +21,8 @@ var libraries = []struct{ clientID, name, change string }{
 	{"kafkajs", "kafkajs", ""},
 }
 
-// Remedy says how the commits of a client can pass the check. A client id proves no library, so the text names its source.
+// Remedy says how a client must change so that its commits pass the member check. It guesses the library from the client id, and
+// the text says that this is a guess.
 func Remedy(group, clientID string) string {
 	change := "Let the consumer join the group, and pass its group metadata to sendOffsetsToTransaction."
 	for _, l := range libraries {
@@ -36,7 +37,7 @@ func Remedy(group, clientID string) string {
 	return fmt.Sprintf("%s If you cannot, exempt the group: %s.", change, Exemption(group))
 }
 
-// AfterCure returns the steps that follow a cure, in their order.
+// AfterCure returns the steps that the operator must take after kcoord groups cure, in their order.
 func (g Group) AfterCure() (steps []string) {
 	switch {
 	case g.IsExempt:

@@ -24,14 +24,15 @@ func decodeInto(r *Record, value []byte) *Record {
 	return r
 }
 
-// NoRefusals is the stored form of a guarded group without refusals.
+// NoRefusals is the stored Record of a group that has no refusals, and that the broker owns while kcoord checks its commits.
 const NoRefusals = "{}"
 
 // Encode returns the stored form. If no offset is left, that is nil, or NoRefusals for a guarded group.
 func (r *Record) Encode() []byte { return new(Cache).Encode(r) }
 
-// Cache keeps the topics of a group's latest record in both forms. Most requests change none of them, and a group may have thousands of
-// partitions. The results depend only on the arguments, so a step may drop the record that it has encoded. The zero value is empty.
+// Cache keeps the topics of a group's latest Record, both decoded and encoded. Most requests change none of them, and a group may
+// have thousands of partitions. The methods' results depend only on their arguments, so a caller may discard a record after it
+// has encoded it. The zero value is empty.
 type Cache struct {
 	prefix []byte // the start of the stored form, up to the field after the topics
 	topics map[string]Topic
@@ -113,8 +114,8 @@ const (
 	isPassed
 )
 
-// encode returns varints, most of them the difference from a similar number. The two zeros are further refused offsets, which only
-// 0.6.0 uses.
+// encode returns the partitions as varints. Some numbers are stored as the difference from a similar one. The two zeros fill the
+// fields for further refused offsets, which only release 0.6.0 uses.
 func (all partitions) encode() []byte {
 	const usualBytes = 16
 	b := make([]byte, 0, usualBytes*len(all))

@@ -2,9 +2,10 @@ package membercheck
 
 import "slices"
 
-// Hold describes a group at the start of its hold.
+// Hold describes a group at the moment when kcoord began to withhold its offsets from consumers.
 type Hold struct {
-	// Readers has the members at that time. They may be past the refused records, whereas later members have no position yet.
+	// Readers lists the members at the start of the hold. They may have read past the refused records, whereas later members have
+	// no position yet.
 	Readers []Fingerprint `json:"readers,omitempty"`
 }
 
@@ -41,7 +42,8 @@ func (r *Record) UpdateHold(members func() []string) {
 	}
 }
 
-// IsWaiting reports whether a member has joined during the hold, so that it has never got an offset.
+// IsWaiting reports whether a member has joined while kcoord withholds the group's offsets, so that it has never received an
+// offset.
 func (r *Record) IsWaiting(memberID string) bool {
 	if r.Hold == nil {
 		return false

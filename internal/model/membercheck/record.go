@@ -14,7 +14,7 @@ import (
 // Label is the label of a Record among the private records of its group.
 const Label = "membercheck.refused"
 
-// MaxProducers limits Record.Producers. The oldest one makes room, and then counts as restarted.
+// MaxProducers limits Record.Producers. At the limit, the oldest producer is dropped, and is then treated as if it had restarted.
 const MaxProducers = 256
 
 // Record describes the commits of a group that were refused because they named no member. Its times are in Unix milliseconds.
@@ -26,8 +26,8 @@ type Record struct {
 	At            int64  `json:"at"`
 	By            Client `json:"by"`
 	IsTxnAtBroker bool   `json:"txnAtBroker,omitempty"`
-	// Resumed is the time at which a transaction has first committed since. 0 means none. For a guarded group, it is when the
-	// broker has accepted the offsets of one.
+	// Resumed is the time of the first committed transaction after the latest refusal, or 0. For a group that the broker owns, it
+	// is when the broker accepted that transaction's offsets.
 	Resumed int64 `json:"resumed,omitempty"`
 
 	Producers []Producer `json:"producers,omitempty"`
@@ -38,14 +38,16 @@ type Record struct {
 	Inputs []string `json:"inputs,omitempty"`
 	// Began is the earliest time since which a refused producer may have had unprocessed records. 0 means that Begin has not run.
 	Began int64 `json:"began,omitempty"`
-	// IsPreceded means that another commit may have stored the offsets of a transaction before it was refused.
+	// IsPreceded means that another commit, such as an auto-commit, may have stored a transaction's offsets before kcoord refused
+	// that transaction.
 	IsPreceded bool `json:"preceded,omitempty"`
-	// HasPlainCommit means that a client has advanced an offset outside a transaction since, as an auto-commit does.
+	// HasPlainCommit means that a client has advanced an offset outside a transaction after a refusal, as an auto-commit does.
 	HasPlainCommit bool `json:"plainCommit,omitempty"`
-	// Passed is the time at which a commit has first passed the way back.
+	// Passed is the time of the first commit that has moved an offset beyond its Partition.WayBack.
 	Passed int64 `json:"passed,omitempty"`
 
-	// Hold is set while the group is held. Records of releases up to 0.7.0 lack it, so only IsHeld decides.
+	// Hold is set while kcoord withholds the group's offsets from consumers. Records of releases up to 0.7.0 lack it, so use
+	// IsHeld to find out whether a group is held.
 	Hold *Hold `json:"hold,omitempty"`
 	// IsGuarded means that the broker owns the group.
 	IsGuarded bool `json:"guarded,omitempty"`
@@ -59,12 +61,13 @@ func Stored(s ownership.Status) []byte {
 	return s.Records[Label]
 }
 
-// Topic has the partitions of a topic that have a way back.
+// Topic holds the partitions of a topic for which the Record keeps the offset from before the refusals.
 type Topic struct {
 	ID         [16]byte   `json:"id"`
 	Partitions partitions `json:"partitions"`
 
-	// encoded is the stored form, with the name. While it is set, other records may share the partitions: see Record.edit.
+	// encoded is the stored form of the topic, including its name. While it is set, other records may share the partitions: see
+	// Record.edit.
 	encoded []byte
 }
 
@@ -73,13 +76,14 @@ type partitions []Partition
 
 func compareNumbers(a, b Partition) int { return cmp.Compare(a.number, b.number) }
 
-// Partition has the way back of a partition.
+// Partition holds the offset from before the refusals, to which a partition can go back without skipping records.
 type Partition struct {
 	// WayBack is the committed offset when the partition entered the record, or -1.
 	WayBack int64
 	// Refused is the offset in the commit that has added the partition.
 	Refused int64
-	// First is the number of that commit among the refusals, or 0 for a plain commit. Since is its time.
+	// First says which refusal has added the partition, counted as in Record.Count. It is 0 if a commit outside a transaction has
+	// added it. Since is the time of that commit.
 	First, Since int64
 	// IsPassed means that the committed offset may be beyond unprocessed records.
 	IsPassed bool
@@ -178,8 +182,8 @@ func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []O
 
 	r.enter(now, offsets, r.Count)
 
-	// If none of the offsets is new, an auto-commit may have stored them already. It is not enough that some are old,
-	// because many applications send their positions in all partitions.
+	// If no refused offset is ahead of the stored ones, an auto-commit may have stored them already. It proves nothing if only
+	// some are not ahead, because many applications send their positions for all partitions.
 	isNew := func(o Offset) bool {
 		p := r.Find(o.TopicPartition)
 		return p == nil || o.Offset > p.WayBack
@@ -226,11 +230,11 @@ func (r *Record) pass(now time.Time, tp entity.TopicPartition) {
 	}
 }
 
-// Begin notes the time of a refused producer's start or latest commit, which is zero if it is unknown. A plain commit since then may
-// contain records that the producer has not processed. The argument lastPlain is the time of the group's latest offset that may come
-// from such a commit.
+// Begin records when a refused producer started or last committed. The time began is zero if it is unknown. A commit outside a
+// transaction after that time may cover records that the producer has not processed. The argument lastPlain is the time of the
+// group's latest offset that may come from such a commit.
 //
-// Only the first refusal of a transactional id counts, because CommitPlain has followed the later commits.
+// Only the first refusal of a transactional id counts, because CommitPlain has already seen the later commits.
 func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
 	if !r.AwaitsBegin(transactionalID) {
 		return
@@ -262,7 +266,8 @@ func (r *Record) IsRefused(transactionalID string, id int64, epoch int16) bool {
 	return slices.ContainsFunc(r.Producers, func(p Producer) bool { return p.Name == name && p.ID == id && epoch <= p.NextEpoch })
 }
 
-// CommitInTxn notes the offsets of a transaction that commits. It returns the partitions in which they first pass the way back.
+// CommitInTxn records the offsets of a transaction that commits. It returns the partitions whose offset goes beyond
+// Partition.WayBack for the first time.
 func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
 	if r.Resumed == 0 {
 		r.Resumed = now.UnixMilli()
@@ -270,8 +275,9 @@ func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.T
 	return r.Commit(now, offsets)
 }
 
-// CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that the
-// application has polled, but has not sent to kcoord yet. So these get a way back too.
+// CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that
+// the application has polled, but has not yet sent to kcoord in a transaction. So CommitPlain adds these partitions to the record
+// too.
 func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
 	advanced := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return o.Offset <= o.Committed })
 	r.HasPlainCommit = r.HasPlainCommit || len(advanced) > 0
@@ -291,7 +297,8 @@ func (r *Record) Commit(now time.Time, offsets []Offset) (passed []entity.TopicP
 	return passed
 }
 
-// Reset notes that an operator has chosen an offset. It becomes the way back if there is none, or if it is earlier.
+// Reset records that an operator has chosen an offset for a partition. That offset replaces Partition.WayBack, unless the
+// partition already has a lower one.
 func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 	switch p := r.Find(tp); {
 	case p == nil:
@@ -303,8 +310,8 @@ func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 	}
 }
 
-// FirstRefusals returns the earlier of r.Began and the time of the first refusal. It also returns
-// the offsets of each refusal that has added partitions, by its number.
+// FirstRefusals returns the earlier of r.Began and the time of the first refusal. It also returns the offsets of each refused
+// commit that has added partitions to the record. The map's key is Partition.First.
 func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.TopicPartition]int64) {
 	at, offsets := cmp.Or(r.Began, r.At), map[int64]map[entity.TopicPartition]int64{}
 	for tp, p := range r.All {

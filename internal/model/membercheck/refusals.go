@@ -24,12 +24,12 @@ func (c Client) clone() Client {
 type Cause uint8
 
 const (
-	// NoMember is a refusal by transaction.offset.commit.legacy.
+	// NoMember means that the commit names no member, and that the setting transaction.offset.commit.legacy refuses such commits.
 	NoMember Cause = iota + 1
 	// NotRestarted means that the group is exempt now, but its refused producers must still start again.
 	NotRestarted
 	_ // released programs know the numbers
-	// StaleMember is a refusal that Kafka has too.
+	// StaleMember means that the commit comes from a stale member. Kafka refuses such commits too.
 	StaleMember
 )
 
@@ -45,10 +45,12 @@ type Refusals struct {
 	IsHeld        bool // see Record.IsHeld
 	IsGuarded     bool // the broker owns the group
 
-	// Passed is the time at which a commit has passed the way back, or zero. Partition is then one of the passed partitions.
+	// Passed is the time at which a commit has moved an offset beyond its value from before the refusals, or zero. If it is set,
+	// Partition is one of the affected partitions.
 	Passed    time.Time
 	Partition entity.TopicPartition
-	// HasResumed means that the group's transactions commit again, and have passed the way back.
+	// HasResumed means that the group's transactions commit again, and have moved offsets beyond their values from before the
+	// refusals.
 	HasResumed bool
 }
 
@@ -68,7 +70,8 @@ func (r *Record) Refusals() (all Refusals) {
 	return all
 }
 
-// shrunk returns a copy without the parts that Refusals does not need, because a Table outlasts the eviction of its groups.
+// shrunk returns a copy without the parts that Refusals does not need. That saves memory, because a Table keeps the copy after
+// its group is evicted.
 func (r *Record) shrunk() *Record {
 	small := *r
 	small.Topics, small.Producers, small.Inputs, small.Hold = make(map[string]Topic, len(r.Topics)), nil, nil, nil
@@ -78,7 +81,8 @@ func (r *Record) shrunk() *Record {
 	return &small
 }
 
-// firstOfEachKind returns at most four partitions. Each has the earliest time of those that it stands for.
+// firstOfEachKind keeps one partition for each combination of IsPassed and a missing WayBack, so at most four. Each gets the
+// earliest Since of the partitions with its combination.
 func (all partitions) firstOfEachKind() (kept partitions) {
 	for i := range all {
 		p, k := &all[i], 0

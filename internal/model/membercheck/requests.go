@@ -2,21 +2,24 @@ package membercheck
 
 import "time"
 
-// Begin tells a group when the producer that it has just refused has started or last committed. The response is a group.Done.
+// Begin tells a group when a producer started or last committed. It is sent just after the group has refused that producer's
+// commit. The response is a group.Done.
 type Begin struct {
 	Group, TransactionalID string
 	At                     time.Time // zero: unknown
-	// LastCommit is the time of a guarded group's latest commit, which may be an auto-commit.
+	// LastCommit is set for a group that the broker owns. It is the time of the group's latest commit, which may be an
+	// auto-commit.
 	LastCommit time.Time
 }
 
-// Guard turns the check on or off for the time in which the broker has a group. The response is a group.Done.
+// Guard turns the member check on or off for a group while the broker owns it. The response is a group.Done.
 type Guard struct {
 	Group string
 	IsOn  bool
 }
 
-// Follow tells a guarded group its committed offsets. The response is a group.Done.
+// Follow reports the committed offsets of a group that the broker owns, and whose commits kcoord checks. The response is a
+// group.Done.
 type Follow struct {
 	Group   string
 	Offsets []Offset

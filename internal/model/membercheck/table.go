@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// maxGroups limits a Table. If it is full, the older half makes room.
+	// maxGroups limits a Table. A full table drops the older half of its groups.
 	maxGroups = 4096
 	// warningPause is the time between two warnings about a group.
 	warningPause = time.Minute
@@ -29,7 +29,8 @@ type Group struct {
 	IsAtBroker bool // and not guarded
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
-	// Denied counts the refusals of commits without a member. It is 0 after a cure, and once the group has resumed.
+	// Denied counts the refused commits that named no member. It is 0 after kcoord groups cure, and once the group's transactions
+	// commit again.
 	Denied int64
 }
 
@@ -79,7 +80,7 @@ func (t *Table) row(id string) *row {
 	return r
 }
 
-// dropOlderHalf drops the groups with refusals last.
+// dropOlderHalf drops half of the groups, the oldest first. It prefers to keep the groups with refusals.
 func (t *Table) dropOlderHalf() {
 	rows := slices.SortedFunc(maps.Values(t.rows), func(a, b *row) int {
 		return cmp.Or(cmp.Compare(a.refusedAt(), b.refusedAt()), a.Seen.Compare(b.Seen), a.stale.Last.Compare(b.stale.Last), cmp.Compare(a.ID, b.ID))
@@ -99,7 +100,8 @@ func (t *Table) NoteWithoutMember(id string, by Client, at time.Time, isAtBroker
 	r.Seen, r.IsAtBroker = at, isAtBroker
 }
 
-// NoteMember forgets the commits without a member of a producer that now names one.
+// NoteMember records that a producer now names a member in its commits. The table forgets the producer's earlier commits without
+// a member.
 func (t *Table) NoteMember(id, transactionalID string) {
 	if r := t.rows[id]; r != nil && r.By.TransactionalID == transactionalID {
 		r.By, r.Seen = Client{}, time.Time{}
@@ -107,8 +109,8 @@ func (t *Table) NoteMember(id, transactionalID string) {
 	}
 }
 
-// NoteRecord notes a group's stored Record, which may be nil. It reports whether a hold has begun or ended, or
-// now has an earlier way back.
+// NoteRecord updates the table with a group's stored Record, which may be nil. It reports whether kcoord has begun or stopped
+// withholding the group's offsets, or whether a held group must now go back to earlier offsets.
 func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
 	isNew := !t.Has(id)
 	if stored == nil && isNew {
@@ -128,7 +130,8 @@ func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
 	return r.hold() != before
 }
 
-// holdState has the facts that decide the way back of a held group. It is zero for other groups.
+// holdState has the facts that decide to which offsets a group must go back while kcoord withholds its offsets. It is zero for
+// other groups.
 type holdState struct {
 	isHeld, isPreceded bool
 	began              int64
@@ -152,7 +155,8 @@ func (t *Table) NoteStale(id string, by Client, at time.Time, code int16, tp ent
 	s.Last, s.By, s.Code = at, by.clone(), code
 }
 
-// NoteAccepted ends the refusals of stale members if another member has taken their place.
+// NoteAccepted records an accepted commit for a partition. If a stale member was refused for that partition, another member has
+// taken its place, so the table forgets those refusals.
 func (t *Table) NoteAccepted(id string, tp entity.TopicPartition) {
 	if r := t.rows[id]; r != nil && r.stale.Partition == tp {
 		r.stale = Refusals{}

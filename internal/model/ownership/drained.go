@@ -5,14 +5,16 @@ import "strings"
 // StaticMember is a group member with an instance id. Its ID is empty while it joins again after its removal.
 type StaticMember struct{ Instance, ID string }
 
-// drainedMembers holds the static members that the latest give-back has removed. Each one joins again and gets a new
-// member id, so its coordinator takes a late request with the old id for that of a duplicate instance.
+// drainedMembers holds the static members that kcoord removed when it last gave the group back to the broker. Each one joins
+// again and gets a new member id. So its coordinator mistakes a late request with the old id for the request of a duplicate
+// instance.
 type drainedMembers struct {
 	ids   map[string]string // by instance id
 	bytes int
 }
 
-// NoteDrained remembers that a give-back has removed a member. The note is soft state, and the next give-back drops it.
+// NoteDrained remembers that kcoord has removed a member to give its group back to the broker. This is soft state, and the next
+// give-back clears it.
 func (s *State) NoteDrained(m StaticMember) {
 	if s.drained == nil {
 		s.drained = &drainedMembers{ids: map[string]string{}}
@@ -21,7 +23,8 @@ func (s *State) NoteDrained(m StaticMember) {
 	s.drained.bytes += mapEntry + len(m.Instance) + len(m.ID)
 }
 
-// WasDrained reports whether a fenced member has lost its member id in a give-back, and not to a duplicate instance.
+// WasDrained reports whether a fenced member has lost its member id because kcoord gave its group back to the broker, and not
+// because of a duplicate instance.
 func (s *State) WasDrained(m StaticMember) bool {
 	if s.drained == nil {
 		return false

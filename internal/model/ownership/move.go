@@ -9,29 +9,31 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Phase is a stage of a move. Each Mover names its own. The names are stored, so they must not change.
+// Phase is a stage in the move of a group or transactional id between the broker and kcoord. Each Mover defines its own phases.
+// The values are stored, so they must not change.
 type Phase string
 
 // Done is the phase that ends a move, whether it was finished or undone. It is never stored.
 const Done Phase = "done"
 
-// Restored is the only phase of a name from a restored log. It holds the name until it is compared with the broker.
+// Restored is the only phase of a group or transactional id that comes from a restored log. Its requests wait until kcoord has
+// compared it with the broker's state.
 const Restored Phase = "restored"
 
-// Move is the record of an unfinished move. It is stored as JSON.
+// Move is the record of an unfinished move of a group or transactional id between the broker and kcoord. It is stored as JSON.
 type Move struct {
 	To    Owner `json:"to"`
 	Phase Phase `json:"phase"`
-	// Serves is the owner during the phase, and Nobody holds the name's requests. With Done it is the owner from now on.
-	// Before a move ends at the broker, its Mover must delete Kafka's records of the name. The private records are deleted
-	// together with the move.
+	// Serves is the owner of the group or transactional id during the phase. With Nobody, its requests wait. In the phase Done,
+	// Serves is the owner from now on. Before a move ends with the broker as the owner, its Mover must delete the group's or id's
+	// Kafka records from kcoord's log. The private records are deleted together with the move.
 	Serves Owner `json:"serves"`
 	// Data belongs to the Mover.
 	Data []byte `json:"data,omitempty"`
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
-	// Accepted names a risk that the plan of the move has accepted. It belongs to the Mover, and all phases keep the value of the
-	// first. Records from before 0.6.0 lack it, so the empty value must accept nothing.
+	// Accepted names a risk that the plan of the move has accepted. Only the Mover interprets it, and it stays the same in all
+	// phases. Records from before 0.6.0 lack it, so the empty value must accept nothing.
 	Accepted string `json:"accepted,omitempty"`
 	// Cause says why kcoord has begun the move by itself. All phases keep it.
 	Cause string `json:"cause,omitempty"`
@@ -45,7 +47,7 @@ type Move struct {
 	IsRetried bool `json:"-"`
 }
 
-// Record returns the key and the value of the record that logs the move for a name.
+// Record returns the key and the value of the record that logs the move of a group or transactional id.
 func (m Move) Record(id string) (key, value []byte) {
 	value, _ = json.Marshal(m) // cannot fail for these types
 	return keyOf(MovePrefix, id), value
@@ -59,13 +61,13 @@ type Restore struct {
 
 func (Restore) isOwnership() {}
 
-// Moving is a name with its unfinished move.
+// Moving is a group or transactional id with its unfinished move between the broker and kcoord.
 type Moving struct {
 	entity.Name
 	Move
 }
 
-// Mover knows the phases of moves for one kind of names.
+// Mover carries out the phases that move either groups or transactional ids between the broker and kcoord.
 type Mover interface {
 	// Step carries out the logged phase, and returns the move with its next phase. The driver logs it, and then calls
 	// Step again. After an error the driver backs off and repeats the phase, and so does the next start after a crash. So

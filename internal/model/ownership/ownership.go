@@ -7,10 +7,10 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Owner is the coordinator that serves a name.
+// Owner is the coordinator that serves a group or transactional id: kcoord or the broker.
 type Owner uint8
 
-// The owners. Nobody means that a move holds the name, or that its owner cannot be found out now.
+// The owners. Nobody means that requests must wait while the owner changes, or that kcoord cannot find out the owner now.
 const (
 	Nobody Owner = iota
 	Kcoord
@@ -27,33 +27,35 @@ func (o Owner) String() string {
 	return "nobody"
 }
 
-// Stamp identifies a period in which the broker has served a name without a break. It is 0 for other owners.
+// Stamp identifies a period in which the broker has served a group or transactional id without a break. It is 0 for other owners.
 type Stamp uint64
 
-// Question asks for the owner of a name. The response is an Answer.
+// Question asks whether kcoord or the broker owns a group or transactional id. The response is an Answer.
 type Question struct {
 	entity.Name
-	// Asker is a member whose request has passed through kcoord. Set it only after the broker has accepted the request.
+	// Asker is the group member whose request kcoord has forwarded to the broker. Set it only after the broker has accepted the
+	// request.
 	Asker string
-	// Claim leaves the name to the broker unless kcoord has it. Check the client's rights first, and send a Recheck if
-	// the broker refuses the request.
+	// Claim makes the broker the owner of the group or transactional id, unless kcoord already has it. Check the client's rights
+	// first, and send a Recheck if the broker refuses the request.
 	Claim bool
 	// Recheck asks the broker again, for example after it has deleted the group.
 	Recheck bool
-	// IsListed means that the broker has just listed the name, so it need not be asked.
+	// IsListed means that the broker has just listed the group or transactional id, so kcoord need not ask the broker.
 	IsListed bool
-	// NoWait answers Nobody at once if a move holds the name.
+	// NoWait asks for the immediate answer Nobody if the question would otherwise wait for a change of the owner.
 	NoWait bool
-	// Found is the result of a look-up on a client's connection, after an answer with IsHidden: Broker if the broker has
-	// the name, and Kcoord if it does not.
+	// Found is the result of a look-up on a client's connection, after an answer with IsHidden. It is Broker if the broker has
+	// the group or transactional id, and Kcoord if it does not.
 	Found Owner
 	// Fenced is a member that the broker has refused with FENCED_INSTANCE_ID, or nil.
 	Fenced *StaticMember
 	// Passage names the author of a request that changes a group at the broker, or is nil.
 	Passage *history.Passage
-	// Guard makes a claimed group a guarded one.
+	// Guard, together with Claim, keeps kcoord's member check on for the group although the broker owns it.
 	Guard bool
-	// Commit is a commit to a guarded group that the node must check, or nil.
+	// Commit is a transactional commit that the node must check before the broker gets it, or nil. It applies only to guarded
+	// groups: see Guard.
 	Commit *Commit
 }
 
@@ -78,10 +80,11 @@ type CommitOffset struct {
 type Answer struct {
 	Owner Owner
 	Stamp Stamp
-	// IsHidden means that kcoord does not have the name, and that its account may not describe it. The owner is Nobody
-	// until a client's connection has found out.
+	// IsHidden means that kcoord does not have the group or transactional id, and that kcoord's account may not describe it at
+	// the broker. The owner is Nobody until kcoord has asked the broker on a client's own connection.
 	IsHidden bool
-	// IsClaimed means that the broker owns the name because of a claim, and may not have it.
+	// IsClaimed means that the broker owns the group or transactional id because of Question.Claim. The group or id may not exist
+	// there.
 	IsClaimed bool
 	// WasDrained is the result of State.WasDrained for Question.Fenced.
 	WasDrained bool
@@ -98,8 +101,10 @@ var (
 	ErrHeld     = errors.New("this group or transactional id is being moved, or compared with the broker after a restore")
 )
 
-// ErrOwnsNames means that a log is unfit for a node that only watches.
+// ErrOwnsNames means that a node cannot use a log in watch-only mode, because the log has groups or transactional ids that kcoord
+// coordinates.
 var ErrOwnsNames = errors.New("kcoord coordinates names in this folder")
 
-// ErrHidden means that only a client's own connection can find out whether the broker has a name.
+// ErrHidden means that kcoord's account may not describe a group or transactional id. Only a client's own connection can find out
+// whether the broker has it.
 var ErrHidden = errors.New("kcoord's account lacks the right Describe on it: run kcoord check, which shows how to grant the right")

@@ -5,43 +5,43 @@ import (
 	"encoding/binary"
 )
 
-// The key of a private record is a prefix, the length of the id, the id, and the record's label. Moves have their own
-// prefix, so that a start finds them without reading the other records.
+// The key of a private record consists of a prefix, the length of the id, the id, and the record's label. The records of changes
+// of the owner have their own prefix, so that kcoord finds them at its start without reading the other records.
 const (
 	KeyPrefix    = "kcoord.own."
 	MovePrefix   = KeyPrefix + "m"
 	RecordPrefix = KeyPrefix + "r"
 )
 
-// Record is a private record of a name. Its label says what it is, and begins with the name of the package that writes
-// it. A nil Value deletes the record. The machine keeps Value, so nobody may change it.
+// Record is a private record: data of kcoord's own about a group or transactional id. Its label says what it is, and begins with
+// the name of the package that writes it. A nil Value deletes the record. The state machine keeps Value, so nobody may change it.
 type Record struct {
 	Label string
 	Value []byte
 }
 
-// ProducerChange is the label of the record that leads a producer to the new owner of its id. Unlike other private records, it
-// does not make the name kcoord's, and it outlasts a give-back.
+// ProducerChange is the label of the record that leads a producer to the new owner of its transactional id. Unlike other private
+// records, it does not make kcoord the owner, and it stays when kcoord gives the id back to the broker.
 const ProducerChange = "txn.handover"
 
-// Guard is the label of the record that keeps the member check on for a group of the broker. It is a membercheck.Record. It shares
-// the label ProducerChange, because any other label makes the group kcoord's.
+// Guard is the label of the record that keeps the member check on for a group of the broker. The record is a membercheck.Record.
+// Guard has the same value as ProducerChange, because a record with any other label would make kcoord the group's owner.
 const Guard = ProducerChange
 
-// Key returns the key of a name's private record.
+// Key returns the key of a private record of a group or transactional id.
 func Key(id, label string) []byte { return append(keyOf(RecordPrefix, id), label...) }
 
 func keyOf(prefix, id string) []byte {
 	return append(binary.BigEndian.AppendUint16([]byte(prefix), uint16(len(id))), id...)
 }
 
-// Prefixes returns the prefixes of the keys of all private records of a name.
+// Prefixes returns the key prefixes that cover all private records of a group or transactional id.
 func Prefixes(id string) [][]byte { return [][]byte{keyOf(MovePrefix, id), keyOf(RecordPrefix, id)} }
 
 // IsPrivate reports whether a key belongs to a private record.
 func IsPrivate(key []byte) bool { return bytes.HasPrefix(key, []byte(KeyPrefix)) }
 
-// ParseKey splits the key of a private record. A move has no label.
+// ParseKey splits the key of a private record. The label is empty for the record of a Move.
 func ParseKey(key []byte) (id, label string, ok bool) {
 	rawID, rawLabel, ok := SplitKey(key)
 	return string(rawID), string(rawLabel), ok

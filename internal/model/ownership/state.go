@@ -14,27 +14,29 @@ import (
 )
 
 const (
-	// newFor is how long a name that the broker did not have counts as new. It is short, because a client that bypasses
-	// kcoord can create the name there at any time.
+	// newFor is how long kcoord trusts the broker's answer that a group or transactional id does not exist there. It is short,
+	// because a client that bypasses kcoord can create the group or id there at any time.
 	newFor = time.Second
-	// idleAfter is the time without a request after which the broker is asked again whether it still has a name.
-	// A hidden name also counts as new for this time, because its client may have to get from the broker that has
-	// answered to the leader of the quorum.
+	// idleAfter is the time without a request after which kcoord asks the broker again whether it still has a group or
+	// transactional id. It also replaces newFor if kcoord's account may not describe the group or id, because the client may
+	// still have to get from the broker that has answered to the leader of the quorum.
 	idleAfter = 15 * time.Second
-	// handledWithin is the time that a handler may take between its question and its request. A hidden name stays new
-	// that much longer for the request, because only a question can make kcoord look it up on the client's connection.
+	// handledWithin is the time that a handler may take between its Question and its request. If kcoord's account may not
+	// describe a group or transactional id, the broker's answer stays valid that much longer for the request. That is needed
+	// because only a Question can make kcoord repeat the look-up on the client's connection.
 	handledWithin = 5 * time.Second
 
-	// maxAskerBytes limits the memory for the askers of a name. It is enough for groups of 10,000 members.
+	// maxAskerBytes limits the memory in which a State lists the members whose requests kcoord has forwarded to the broker. It is
+	// enough for groups of 10,000 members.
 	maxAskerBytes = 2 << 20
-	// askerAge is the age from which an asker is dropped to make room.
+	// askerAge is how long after its last forwarded request a member may be dropped from outside.askers to make room.
 	askerAge = time.Minute
 	// mapEntry is the approximate memory of a map's entry without its text, in bytes.
 	mapEntry = 64
 )
 
-// State is the ownership of one name. The zero State has no records and knows nothing. In its methods, the argument has
-// says whether the machine has members or Kafka's records of the name.
+// State says who owns one group or transactional id. The zero State has no records and knows nothing. In its methods, the
+// argument has is true if the state machine stores members or Kafka records of that group or id.
 type State struct {
 	move    *Move
 	records *record
@@ -43,7 +45,8 @@ type State struct {
 	wasNew  bool // replaces outside after Created
 }
 
-// record is a private record in a list, which is much smaller than a map for the one or two records of a name.
+// record is a private record in a linked list. A list is much smaller than a map for the one or two records of a group or
+// transactional id.
 type record struct {
 	label string
 	value []byte
@@ -51,7 +54,7 @@ type record struct {
 	next  *record
 }
 
-// outside is what is known about a name that kcoord does not have.
+// outside holds what is known about a group or transactional id that kcoord has not stored.
 type outside struct {
 	Answer
 	at         time.Time // when a new name was learned, or a name of the broker was last used
@@ -102,10 +105,12 @@ func (s *State) recordsByLabel() (all map[string][]byte) {
 	return all
 }
 
-// WasNew reports whether the broker did not have the name when it was last asked. The answer is lost with the soft state.
+// WasNew reports whether the group or transactional id did not exist at the broker when kcoord last asked. This is soft state, so
+// a restart loses it.
 func (s *State) WasNew() bool { return s.wasNew || s.outside != nil && s.outside.Owner == Kcoord }
 
-// Created frees the broker's answer about a new name. Call it when the machine stores the name.
+// Created frees the memory of the broker's answer about a new group or transactional id. Call it when the state machine stores
+// that group or id.
 func (s *State) Created() {
 	if s.WasNew() {
 		s.outside, s.wasNew = nil, true
@@ -115,7 +120,7 @@ func (s *State) Created() {
 // Labels returns the sorted labels of the private records.
 func (s *State) Labels() []string { return slices.Sorted(maps.Keys(s.recordsByLabel())) }
 
-// hasRecords reports whether private records make the name kcoord's.
+// hasRecords reports whether the group or transactional id has private records that make kcoord its owner.
 func (s *State) hasRecords() bool {
 	return s.records != nil && (s.records.next != nil || s.records.label != ProducerChange)
 }
@@ -148,7 +153,7 @@ func (s *State) At(key []byte) int64 {
 	return -1
 }
 
-// Apply applies a private record of the name, with its offset in the log.
+// Apply applies a private record of the group or transactional id. The argument at is the record's offset in the log.
 func (s *State) Apply(at int64, key, value []byte) {
 	if bytes.HasPrefix(key, []byte(MovePrefix)) {
 		s.move = nil
@@ -170,7 +175,7 @@ func (s *State) Apply(at int64, key, value []byte) {
 	}
 }
 
-// answer returns the owner. The error is ErrHeld or ErrUnknown if that is Nobody.
+// answer returns the owner. If the owner is Nobody, the error is ErrHeld or ErrUnknown.
 func (s *State) answer(now time.Time, has bool) (Answer, error) {
 	switch o := s.outside; {
 	case s.move != nil && s.move.Serves == Nobody:
@@ -199,7 +204,7 @@ func (s *State) Admit(now time.Time, has bool) error {
 	return err
 }
 
-// AdmitImport is Admit for a request that makes the name kcoord's, whoever has it.
+// AdmitImport is like Admit, for a request that makes kcoord the owner of the group or transactional id, whoever owns it now.
 func (s *State) AdmitImport() error {
 	if s.move != nil && s.move.Serves != Kcoord {
 		return ErrHeld
@@ -300,7 +305,8 @@ func (s *State) log(now time.Time, current Answer, r Log, write func(key, value 
 	s.remember(now, Answer{Owner: Broker, Stamp: m.Stamp})
 }
 
-// learn notes who gets a name that kcoord does not have. A name that stays with the broker keeps its stamp.
+// learn records who owns a group or transactional id that kcoord has not stored. If the broker stays the owner, the stamp stays
+// the same.
 func (s *State) learn(now time.Time, a Answer) Answer {
 	if o := s.outside; o != nil && o.Owner == a.Owner {
 		a.Stamp = o.Stamp
@@ -316,7 +322,8 @@ func (s *State) remember(now time.Time, a Answer) {
 	s.outside.Answer, s.outside.at, s.wasNew = a, now, false
 }
 
-// addAsker notes that a member passes through kcoord. Without room it does not, so a take is refused.
+// addAsker records that kcoord has forwarded a member's request to the broker. If the list is full, the member is not recorded,
+// and kcoord then refuses to take over the group.
 func (o *outside) addAsker(now time.Time, asker string) {
 	if asker == "" {
 		return

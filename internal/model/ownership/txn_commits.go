@@ -20,7 +20,8 @@ type TxnCommits struct {
 // maxTxnCommits limits each list of passedCommits. The oldest entry makes room.
 const maxTxnCommits = 64
 
-// passedCommits follows the passages of a group's transactional commits. Followers send their passages to the leader.
+// passedCommits tracks the transactional commits of a group that kcoord forwards to the broker. Followers report their forwarded
+// commits to the leader.
 type passedCommits struct {
 	inFlight      []passedCommit
 	withoutMember []passedCommit // one for each transactional id
@@ -34,7 +35,7 @@ type passedCommit struct {
 	at                    time.Time
 }
 
-// notePassage ignores the passages of other requests. p may be nil.
+// notePassage records a forwarded transactional commit, or its outcome. It ignores other forwarded requests. p may be nil.
 func (o *outside) notePassage(now time.Time, p *history.Passage) {
 	switch {
 	case p == nil:

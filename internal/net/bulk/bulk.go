@@ -1,8 +1,8 @@
 // Package bulk lends the large buffers with which one system call moves many TLS records.
 //
-// A connection holds a buffer only while it has bytes to pass on, and never while it waits for its source. But a peer that
-// does not read can keep one for long. So the buffers have a limit for the whole process. Nobody waits for one: without
-// it, a connection only needs more system calls.
+// A connection holds a buffer only while it has bytes to pass on, and never while it waits for its source. But a peer that does
+// not read can keep a buffer in use for long. So the buffers have a limit for the whole process. Nobody waits for a buffer: a
+// connection that gets none only needs more system calls.
 package bulk
 
 import (

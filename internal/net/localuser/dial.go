@@ -19,10 +19,10 @@ func (e OtherUserError) Error() string {
 
 var errNoSocket = errors.New("the address is not on this machine, or its port was opened or closed just now")
 
-// Dial connects to an address of this machine. It fails unless the socket there belongs to a user.
+// Dial connects to an address of this machine. It fails unless the socket there belongs to owner.
 //
-// A connection has no owner until its server accepts it, so the listening socket counts. That must be the same socket before and
-// after the connect, because no other user can bind its address meanwhile.
+// A connection has no owner until its server accepts it, so Dial checks the listening socket. It must find the same socket before
+// and after it connects. That proves that no other user has bound the address in between.
 func Dial(ctx context.Context, address string, owner User) (net.Conn, error) {
 	var before sync.Map // the Socket of each IP address that the dialer tries
 	dialer := net.Dialer{Control: func(_, resolved string, _ syscall.RawConn) error {

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// Listen returns a listener whose connections have remote addresses for OperatorAt. gRPC and net/http pass these on to their handlers.
+// Listen wraps a listener, so that the remote addresses of its connections work with OperatorAt. gRPC and net/http pass these
+// addresses on to their handlers.
 func Listen(l net.Listener) net.Listener { return listener{l} }
 
 type listener struct{ net.Listener }
@@ -30,8 +31,8 @@ type address struct {
 	user func() (User, error)
 }
 
-// OperatorAt is like Operator, for the remote address of a connection from Listen. It asks the kernel only once for each connection,
-// but a change of the group applies at once. Any other address counts as remote.
+// OperatorAt is like Operator, for the remote address of a connection from Listen. It asks the kernel for the user only once for
+// each connection, but a change of the user's Unix groups applies at once. Any other address counts as remote.
 func OperatorAt(remote net.Addr) (User, error) {
 	if a, ok := remote.(*address); ok {
 		return asOperator(a.user())

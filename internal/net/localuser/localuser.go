@@ -67,8 +67,8 @@ func (u User) IsOperator() bool {
 	return slices.Contains(groups, strconv.Itoa(os.Getegid()))
 }
 
-// OperatorGroup returns the name of this process's group, or "" unless its user has the same name. Any other group, such as
-// "users" or "nogroup", may have members who are not meant to operate kcoord.
+// OperatorGroup returns the name of this process's Unix group if its user has the same name, and "" otherwise. Any other group,
+// such as "users" or "nogroup", may have members who are not meant to operate kcoord.
 func OperatorGroup() string {
 	if g, err := user.LookupGroupId(strconv.Itoa(os.Getegid())); err == nil && g.Name == ByID(os.Geteuid()).Name {
 		return g.Name
@@ -104,14 +104,16 @@ func peerOf(nc net.Conn) (User, error) {
 	if err != nil {
 		return User{}, err
 	}
-	// An empty write fails after a reset. Another user may then have opened a connection with the same ports.
+	// An empty write fails if the connection was reset. In that case the socket that was found may belong to another user, who
+	// has opened a new connection with the same ports.
 	if _, err := nc.Write(nil); err != nil || mayBeUnmapped(id) {
 		return User{}, ErrUnknown
 	}
 	return ByID(id), nil
 }
 
-// mayBeUnmapped reports whether the kernel shows this id for all users that this process's user namespace lacks.
+// mayBeUnmapped reports whether id may be the overflow id, which the kernel shows for every user that is not mapped into this
+// process's user namespace.
 func mayBeUnmapped(id int) bool {
 	overflow, _ := os.ReadFile("/proc/sys/kernel/overflowuid") // empty after an error
 	if cmp.Or(strings.TrimSpace(string(overflow)), "65534") != strconv.Itoa(id) {

@@ -24,8 +24,8 @@ func (s socket) isLocal() bool {
 	return s.remote.Addr().IsLoopback() || s.remote.IsValid() && s.remote.Addr() == s.local.Addr()
 }
 
-// pauses precede the searches for one socket. A search can miss a socket while others open or close. And a socket has no owner
-// until its server has accepted it.
+// pauses lists the wait before each attempt to find a socket's owner. Retries are needed because a search can miss a socket while
+// others open or close, and because a socket has no owner until its server has accepted it.
 var pauses = []time.Duration{0, time.Millisecond, 5 * time.Millisecond, 25 * time.Millisecond, 250 * time.Millisecond}
 
 func peerID(own, peer netip.AddrPort) (int, error) {

@@ -20,8 +20,9 @@ const (
 	handshakePatience = 2 * time.Second
 	// maxHandshakeBytes is twice the size of the largest handshake message that Java accepts.
 	maxHandshakeBytes = 64 << 10
-	// maxRecordBytes limits the ClientHello, and what a client may send without plain text after the handshake. The
-	// largest record fits. crypto/tls would gather up to 256 KiB, and keep the buffer as long as the connection.
+	// maxRecordBytes limits the ClientHello. After the handshake, it limits the bytes that a client may send before they yield
+	// any plain text. The largest TLS record fits. Without this limit, crypto/tls would gather up to 256 KiB, and keep that
+	// buffer as long as the connection.
 	maxRecordBytes = 20 << 10
 )
 
@@ -69,7 +70,8 @@ func (s *Stores) ConnectAs(ctx context.Context, nc net.Conn, addr string, cert *
 	cfg := s.ClientConfig(addr)
 	cfg.Certificates = nil
 	if cert != nil {
-		// Otherwise Go would connect anonymously to a server that does not trust the issuer.
+		// Always present the certificate. With cfg.Certificates, Go would send none if the server does not trust its issuer, and
+		// would connect anonymously.
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil }
 	}
 	return s.connect(ctx, nc, cfg)

@@ -6,7 +6,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// An encrypted file says how much work turns its password into a key, and the libraries accept any amount.
+// An encrypted file specifies how much work it takes to derive its key from the password. The libraries accept any amount, so
+// these constants limit it.
 const (
 	maxIterations = 5_000_000 // as in Java's key stores
 	maxScryptCost = 1 << 20   // N * r * p, which takes up to 128 MiB
@@ -16,8 +17,8 @@ const (
 // certificateBag precedes a certificate in a PKCS12 store.
 var certificateBag = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 
-// checkIterations searches a PKCS12 store or an encrypted PKCS8 key for too much work. In each scheme, the numbers follow
-// the salt, which is an octet string. It leaves damaged data to the decoders.
+// checkIterations fails if a PKCS12 store or an encrypted PKCS8 key demands too much work to derive its key. In each encryption
+// scheme, the cost parameters follow the salt, which is an octet string. It leaves damaged data to the decoders.
 func checkIterations(der []byte, depth int) error {
 	for len(der) > 0 && depth < maxDERDepth {
 		value, rest, ok := cutValue(der)

@@ -74,8 +74,8 @@ func (s Settings) enabledVersions() (versions []uint16, err error) {
 
 func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-// maxFor returns the highest version for a client. In TLSv1.3, Go chooses TLS_AES_128_GCM_SHA256 even if that suite is
-// not listed. TLSv1.2 lets the client connect with a listed one.
+// maxFor returns the highest TLS version to offer a client. In TLSv1.3, Go chooses TLS_AES_128_GCM_SHA256 even if the settings do
+// not list that suite. If that would happen, maxFor falls back to TLSv1.2, in which the client can connect with a listed suite.
 func (p protocols) maxFor(hello *tls.ClientHelloInfo) uint16 {
 	const preferred = tls.TLS_AES_128_GCM_SHA256
 	if p.suites != nil && !slices.Contains(p.suites, preferred) && slices.Contains(hello.CipherSuites, preferred) &&

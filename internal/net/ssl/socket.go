@@ -11,7 +11,8 @@ import (
 const (
 	// maxPlainText is the most that one record carries.
 	maxPlainText = 16 << 10
-	// maxUrgentBytes is more than an alert or a key update has. crypto/tls splits a long write into longer records.
+	// maxUrgentBytes exceeds the size of a TLS alert or key update, but not that of the records into which crypto/tls splits a
+	// long write.
 	maxUrgentBytes = 512
 )
 

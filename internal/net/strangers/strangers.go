@@ -23,9 +23,9 @@ type Limit struct {
 	lastLeft        time.Time // when a served connection last gave up its place by itself
 }
 
-// NewLimit returns a Limit. While others wait, a connection can lose its place once patience has passed since it arrived.
-// As long as others finish, it also keeps its place for half that time. Otherwise a long queue of honest clients would
-// evict itself.
+// NewLimit returns a Limit. While other connections wait for a place, a served connection can be evicted once patience has passed
+// since it arrived. But as long as other connections keep finishing, it may use its place for at least half of patience.
+// Otherwise honest clients in a long queue would evict each other.
 func NewLimit(places int, patience time.Duration) *Limit {
 	return &Limit{places: places, patience: patience}
 }

@@ -17,7 +17,7 @@ func List[T any](items []T, total, limit int, name func(T) string) string {
 	return strings.Join(names, ", ")
 }
 
-// FirstNames is List for all of some strings.
+// FirstNames is like List, for a complete list of strings.
 func FirstNames(names []string, limit int) string {
 	return List(names, len(names), limit, func(name string) string { return name })
 }

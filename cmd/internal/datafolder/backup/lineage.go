@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// lineage says which log a backup comes from, and how far that log had come.
+// lineage identifies the log that a backup comes from, and records how far that log had advanced.
 type lineage struct {
 	saves map[string]uint64 // by the key of each Marker
 	ends  map[storage.ShardID]storage.Offset
@@ -33,8 +33,9 @@ func (l *lineage) add(e pebblelog.Exported) {
 	}
 }
 
-// Continues reports whether a backup is proven to be a later state of the log in an older one. The proof is the older
-// one's mark. If it has none, the ledger must be unchanged: each new data folder and each restore writes its own.
+// Continues reports whether d is proven to be a later backup of the same log as older. The proof is that d contains the mark that
+// a Marker wrote for older. If older has no mark, both backups must have the same ledger record, because each new data folder and
+// each restore writes a new ledger.
 func (d *Description) Continues(older *Description) bool {
 	now, before := &d.lineage, &older.lineage
 	for shard, end := range before.ends {

@@ -15,11 +15,13 @@ import (
 // markShard has one record for each Marker that has counted a save. Kafka's clients never see it.
 const markShard = upgrade.LedgerShard - 16
 
-// markPrefix does not begin with a type of Kafka's records, so indexes treat the records as orphans.
+// markPrefix begins the key of each mark. It matches no type of Kafka's records, so indexes assign the marks to no group or
+// transactional id.
 const markPrefix = "kcoord.backup."
 
-// Marker counts the saves of one start or term in the log, under a random key. So only the backup itself and the later states of
-// its log contain its mark. It is safe for concurrent use.
+// Marker counts the backups that are saved during one run of kcoord, or one leader's term. It writes the count to the log under a
+// random key, and that record is the backup's mark. So only the backup itself and later states of the same log contain the mark.
+// Marker is safe for concurrent use.
 type Marker struct {
 	backend storage.Backend
 	key     []byte
@@ -36,7 +38,7 @@ func NewMarker(b storage.Backend) *Marker {
 	return &Marker{backend: b, key: []byte(markPrefix + rand.Text())}
 }
 
-// Mark counts a save, and waits until that is durable. The export must begin afterwards.
+// Mark counts one more backup, and waits until the new count is durable. The export must begin afterwards.
 func (m *Marker) Mark(ctx context.Context) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

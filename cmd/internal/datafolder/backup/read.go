@@ -93,7 +93,8 @@ func readField(body *s2.Reader, buffer []byte) ([]byte, error) {
 	return buffer, err
 }
 
-// file sums the bytes that are read. It keeps the error of its input, because s2 reports an early end as damage.
+// file computes the checksum of the bytes that are read. It keeps the error of its input, because package s2 reports a truncated
+// input as a damaged one.
 type file struct {
 	in   *bufio.Reader
 	sum  hash.Hash

@@ -61,7 +61,8 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	return to, "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe.", nil
 }
 
-// summarize returns a sentence with the first names of each obstacle, and a space. It returns "" without obstacles.
+// summarize returns a sentence and a trailing space, or "" if there are no obstacles. For each obstacle, the sentence lists the
+// first few groups or transactional ids.
 func summarize(where string, obstacles []features.Obstacle) string {
 	if len(obstacles) == 0 {
 		return ""
@@ -98,8 +99,8 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 	if err != nil || now.Levels[mv.TransactionVersion] == 0 || to.Levels[mv.TransactionVersion] > 0 || to.Version < mv.V4_0_IV0 {
 		return obstacles, err
 	}
-	// Kafka 4 keeps the records of transaction version 2, so the plan had no loss. But at level 0 kcoord cannot store
-	// the fields that their running producers need.
+	// Kafka 4 keeps the records of transaction version 2, so the downgrade plan showed no loss. But at level 0, kcoord cannot
+	// store the fields that running producers of version 2 need.
 	known, err := g.own.IDsOfVersion2(ctx)
 	if err != nil {
 		return nil, err
@@ -126,8 +127,8 @@ func isOnlyIncompatible(err error) bool {
 	return is && !refused.Plan.Lossy()
 }
 
-// checkBrokers returns the incompatible versions that the cluster would cross, and why the brokers' records forbid the change.
-// If it cannot read these records, unchecked says so in whole sentences.
+// checkBrokers returns the incompatible metadata versions that the request would cross, and the obstacles in the brokers'
+// records. If it cannot read these records, the result unchecked explains that in whole sentences.
 func (g *Guard) checkBrokers(ctx context.Context, r features.Request) (crossed mv.Crossed, obstacles []features.Obstacle, unchecked string) {
 	var from, to mv.Target
 	versions, err := g.brokers.Versions(ctx)

@@ -30,7 +30,7 @@ type Versions interface {
 	SetPending(r *features.Request) error
 	// IDsOfVersion2 returns the transactional ids whose producer is known to use transaction version 2.
 	IDsOfVersion2(ctx context.Context) ([]string, error)
-	// IDsOfUnknownVersion returns those whose producer may use it.
+	// IDsOfUnknownVersion returns the transactional ids whose producer may use transaction version 2.
 	IDsOfUnknownVersion(ctx context.Context) ([]string, error)
 }
 
@@ -108,7 +108,8 @@ func (g *Guard) lock(ctx context.Context) error {
 
 func (g *Guard) unlock() { <-g.busy }
 
-// begin waits for earlier changes, checks a request, and stores it if kcoord's records would have to follow.
+// begin waits for earlier changes, and checks a request. If the request also changes kcoord's own version, begin stores it as
+// pending.
 func (g *Guard) begin(ctx context.Context, r features.Request, isDryRun bool) (refusal string, err error) {
 	if earlier := g.lockAfterEarlier(ctx, r); earlier != "" {
 		return "Nothing was changed, because " + earlier, nil
@@ -121,7 +122,8 @@ func (g *Guard) begin(ctx context.Context, r features.Request, isDryRun bool) (r
 	return "", g.own.SetPending(&r)
 }
 
-// lockAfterEarlier takes the lock once the earlier changes have ended. If ctx ends first, it describes one of them.
+// lockAfterEarlier takes the lock once the earlier changes have ended. If ctx ends first, it returns a description of a change
+// that is still running.
 func (g *Guard) lockAfterEarlier(ctx context.Context, r features.Request) (earlier string) {
 	earlier = "kcoord is busy with another change of features. Try again."
 	for g.lock(ctx) == nil {
@@ -158,7 +160,7 @@ func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string,
 	if ctx.Err() != nil || errors.Is(err, upgrade.ErrRewriting) {
 		return "", err
 	}
-	// A deposed leader cannot drop the request, so the next one tries again.
+	// A deposed leader cannot drop the request, so the next leader tries again.
 	if err := g.drop(r); err != nil {
 		return "", err
 	}
@@ -191,8 +193,8 @@ func (g *Guard) drop(r features.Request) error {
 	return g.own.SetPending(nil)
 }
 
-// Run follows the pending request once the cluster shows its levels, and drops it if the cluster never does. It returns
-// when ctx ends.
+// Run applies the pending request to kcoord's records once the cluster shows the requested levels. It drops the request if the
+// cluster never shows them. It returns when ctx ends.
 func (g *Guard) Run(ctx context.Context) {
 	var watched *features.Request
 	var unseen time.Duration // counts only the time in which the cluster answers
@@ -214,7 +216,8 @@ func (g *Guard) Run(ctx context.Context) {
 	}
 }
 
-// resolve follows or drops a pending request. After an error it stays pending, and Run tries again.
+// resolve applies a pending request to kcoord's records, or drops it. After an error the request stays pending, and Run tries
+// again.
 func (g *Guard) resolve(ctx context.Context, r *features.Request, isAccepted bool) {
 	if g.lock(ctx) != nil {
 		return

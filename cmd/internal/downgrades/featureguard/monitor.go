@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// monitorInterval is the time between two comparisons. While a feature is off, each one scans a directory of names.
+	// monitorInterval is the time between two comparisons with the cluster. While a feature is off, each comparison scans the
+	// list of groups or transactional ids.
 	monitorInterval = 5 * time.Second
 	maxNames        = 10
 )
@@ -92,7 +93,8 @@ func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool
 		if level >= before {
 			continue
 		}
-		// A request through kcoord is pending until kcoord's own level has followed, so read them in this order.
+		// A request through kcoord stays pending until kcoord has changed its own level. So read the pending request first, and
+		// the level second.
 		pending := m.own.Pending()
 		if pending != nil && pending.IsShownBy(cluster) || m.own.Finalized().Levels[f] <= level {
 			continue

@@ -62,7 +62,8 @@ func (s *Service) Do(ctx context.Context, c features.Call) (refusal string, err 
 	return refusal, err
 }
 
-// LatestRefusal returns nil unless this node has checked the latest request of its term, and has found obstacles.
+// LatestRefusal returns the obstacles that this node has found for the latest request of its term. It returns nil if there were
+// none, or if this node has checked no request.
 func (s *Service) LatestRefusal() *features.Refusal {
 	if guard := s.guard.Load(); guard != nil {
 		return guard.refused.Load()

@@ -45,9 +45,9 @@ func ownTarget(now mv.Target, r features.Request) mv.Target {
 	return withVersion(now, version, levels)
 }
 
-// ownPart returns the part of a request that kcoord's records follow. They may be newer than the cluster, so a downgrade
-// that is compatible for the cluster can be incompatible for them. They then keep their metadata.version, unless the request
-// is unsafe. The second result lists the incompatible versions that were avoided.
+// ownPart returns the part of a request that applies to kcoord's own records. These may have a newer version than the cluster, so
+// a downgrade can be compatible for the cluster but incompatible for them. In that case the records keep their metadata.version,
+// unless the request is an unsafe downgrade. The second result lists the incompatible versions that were avoided.
 func ownPart(now mv.Target, r features.Request) (part features.Request, avoided mv.Crossed) {
 	avoided = mv.IncompatibleBetween(now.Version, ownTarget(now, r).Version)
 	if avoided == nil || r.IsUnsafe {
@@ -110,8 +110,8 @@ func clusterTargets(versions *kmsg.ApiVersionsResponse, r features.Request) (fro
 	return from, mv.TargetOf(version).At(levels), nil
 }
 
-// releaseFor returns the version whose rollback report covers the downgrades of a request. For a feature, it belongs to
-// the last release that lacks the feature.
+// releaseFor returns the version to pass to kcoord downgrade --to, so that its report covers all downgrades of a request. If the
+// request turns a feature off, that version belongs to the last release without the feature.
 func releaseFor(r features.Request) mv.Version {
 	version := mv.Latest
 	for _, u := range r.Updates {

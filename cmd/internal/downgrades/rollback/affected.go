@@ -26,7 +26,7 @@ const (
 	idsLoseData        Effect = "transactional_ids_lose_data"
 )
 
-// effects has the order of a report, with the worst first.
+// effects lists the effects in the order of a report, with the worst first.
 var effects = []Effect{groupsNotLoaded, idsNotLoaded, consumerGroupsStop, streamsGroupsStop, shareGroupsStop, idsTooNew, groupsLoseData, idsLoseData}
 
 // Affected lists the groups or transactional ids with the same effect.
@@ -37,7 +37,7 @@ type Affected struct {
 	AtLeast bool   `yaml:"at_least"`
 }
 
-// Describe returns the reason with the first names.
+// Describe returns the reason, and the first maxNames of the affected groups or transactional ids.
 func (a Affected) Describe(maxNames int) string {
 	if len(a.Names) == 0 {
 		return string(a.Reason)
@@ -45,7 +45,7 @@ func (a Affected) Describe(maxNames int) string {
 	return string(a.Reason) + ": " + ListNames(a.Names, len(a.Names), maxNames)
 }
 
-// ListNames lists the first of count names.
+// ListNames formats at most maxNames groups or transactional ids. The argument count is their total number.
 func ListNames(names []Text, count, maxNames int) string {
 	return table.List(names, count, maxNames, PrintName)
 }
@@ -58,13 +58,13 @@ func PrintName(name Text) string {
 	return table.Fit(table.Plain(string(name)), 249)
 }
 
-// nameSet collects the names with one effect.
+// nameSet collects the groups or transactional ids on which a rollback has the same effect.
 type nameSet struct {
 	names   map[string]bool
 	hasMore bool
 }
 
-// affect notes an effect, also if it has no names.
+// affect records that an effect applies to some groups or transactional ids. It records the effect even if names is empty.
 func (s *Survey) affect(e Effect, names ...string) {
 	set := s.affected[e]
 	if set == nil {
@@ -80,7 +80,8 @@ func (s *Survey) affect(e Effect, names ...string) {
 	}
 }
 
-// noteEffects notes the effects of a latest record that loses something.
+// noteEffects records how the loss of data in rec affects its group or transactional id. The record must be the latest of its
+// key.
 func (s *Survey) noteEffects(rec *record) {
 	var names []string
 	if rec.hasEntity {
@@ -119,7 +120,7 @@ func (s *Survey) listAffected() (all []Affected) {
 	return all
 }
 
-// describe returns the clause for an effect on n names.
+// describe returns the clause that describes an effect on n groups or transactional ids.
 func (s *Survey) describe(e Effect, n int) string {
 	log, noun, release := mv.GroupLog, "group", s.target.Release
 	if e == idsNotLoaded || e == idsTooNew || e == idsLoseData {

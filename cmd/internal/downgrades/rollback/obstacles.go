@@ -10,10 +10,11 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// groupFeatures has the features whose level 0 turns off a kind of group. Their other levels do not affect groups.
+// groupFeatures maps each feature whose level 0 turns off a kind of group to that effect. Other levels do not affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
 
-// A take leaves records at the broker, and the clients of kcoord do not rewrite them.
+// When kcoord takes over a group or transactional id, the old records stay at the broker. Clients that use kcoord do not rewrite
+// those records, so the operator must give the group or id back.
 const (
 	giveBackGroups = "If kcoord's mirror is off, also run kcoord groups give-back for each listed group that kcoord owns"
 	giveBackIDs    = "Before you restart the producer of an id that kcoord has taken, run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
@@ -59,7 +60,8 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 		// An id whose record is too new to decode may have used any version.
 		s.judge.writesVersion0, reads[mv.TransactionsLog], caused = true, true, append(caused, idsTooNew, idsLoseData)
 	}
-	// A follower differs from its leader only in superseded records. They stop only releases without KIP-915.
+	// A follower differs from its leader only in superseded records. Such records can stop the load of a partition only in a
+	// release without KIP-915.
 	s.skipsFollowers = target.Release.Tolerates()
 
 	for _, log := range Logs {

@@ -109,7 +109,8 @@ func (p *Replay) endTransaction(marker storage.Txn) {
 	}
 }
 
-// Finish counts the latest records, including those of open transactions. It returns the partition's names.
+// Finish counts the latest record of each key, including the records of open transactions. It returns the groups or transactional
+// ids in the partition.
 func (p *Replay) Finish() []string {
 	latest := slices.Collect(maps.Values(p.current))
 	for _, records := range p.pending {

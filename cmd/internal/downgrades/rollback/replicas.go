@@ -8,9 +8,9 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// WorstReplica prefers a replica with a record that stops the load. Otherwise it returns the partition's most recent replica.
-// Each broker compacts its own replica, and any of them can become the leader. The error is that of the first other
-// replica that cannot be read; the result is valid even then.
+// WorstReplica chooses the replica of a partition to replay. It prefers a replica with a record that the older release cannot
+// load, and otherwise returns recent. Replicas differ because each broker compacts its own, and any of them can become the
+// leader. The error comes from the first unreadable replica in others; the result is valid even then.
 func WorstReplica[R any](s *Survey, log mv.Log, recent R, others []R, read func(R, func(*recordbatch.Scanned) error) error) (_ R, unread error) {
 	check := func(b *recordbatch.Scanned) error { return s.checkLoad(log, b) }
 	for _, other := range others {

@@ -12,8 +12,8 @@ import (
 // firstTolerant is the oldest published release with KIP-915. The patch releases of 3.0 to 3.3 with it never appeared.
 var firstTolerant, _ = mv.ParseTarget("3.4.1")
 
-// steps says what to do next. Kafka lowers a feature even if that stops clients. So the steps that do this appear only
-// when no client needs the feature any more. Package test/setups/kafkatest carries out each step.
+// steps returns what the operator must do next. Kafka lowers a feature even if that stops clients. So a step that lowers a
+// feature appears only when no client needs the feature any more. Package test/setups/kafkatest carries out each step.
 func (s *Survey) steps() []Text {
 	switch fails := len(s.FailedPartitions) > 0; {
 	case fails && !s.stopsTolerant && s.judge.last >= mv.LowestLevel:

@@ -154,7 +154,7 @@ func exampleOf(rec *record) Example {
 	return e
 }
 
-// addFailure adds a partition whose load stops at a record, with the names that are lost.
+// addFailure reports a partition whose load stops at rec, and the groups or transactional ids that are lost as a result.
 func (s *Survey) addFailure(rec *record, names []string) {
 	s.affect([...]Effect{mv.GroupLog: groupsNotLoaded, mv.TransactionsLog: idsNotLoaded}[rec.log], names...)
 	s.FailedPartitions = append(s.FailedPartitions, FailedPartition{

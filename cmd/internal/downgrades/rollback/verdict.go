@@ -43,12 +43,13 @@ func (s *Survey) NoteFeatures(versions *kmsg.ApiVersionsResponse) {
 	}
 }
 
-// NoteUnchecked notes a gap in the survey, as a clause and a sentence of advice. The verdict is then never Safe.
+// NoteUnchecked records something that the survey could not check. The reason is a clause, and the advice is a sentence. After a
+// call, the verdict is never Safe.
 func (s *Survey) NoteUnchecked(reason, advice string) {
 	s.Unchecked = append(s.Unchecked, Unchecked{Text(reason), Text(advice)})
 }
 
-// whyImpossible returns "" unless the cluster has a level that Kafka refuses to lower, even with --unsafe.
+// whyImpossible explains which level of the cluster Kafka refuses to lower, even with --unsafe. It returns "" if there is none.
 func (s *Survey) whyImpossible() string {
 	switch to := s.target.Version; {
 	case s.from > to && mv.MetadataChanged(to, s.from):

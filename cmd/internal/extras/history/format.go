@@ -75,7 +75,7 @@ func originOf(e *adminpb.GroupEvent) history.Origin {
 	return history.OriginOf(history.KindNamed(e.GetKind()), e.GetBy() != nil, e.GetDetail())
 }
 
-// formatAuthor says what is known about the sender of an event. The broker's log names none.
+// formatAuthor says what is known about who caused an event. An event from the broker's log does not identify its author.
 func formatAuthor(e *adminpb.GroupEvent) string {
 	switch {
 	case e.GetBy() != nil || e.Source == nil:

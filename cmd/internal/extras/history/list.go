@@ -28,7 +28,8 @@ type eventFlags struct {
 	Limit int32  `default:"50" placeholder:"N" help:"Show at most this many events (default: ${default})."`
 }
 
-// eventsRequest asks for the exact events about offsets, and for those of further classes.
+// eventsRequest asks for a group's changes of offsets, changes of owner and gaps in the history, and for the classes in more. It
+// does not ask for the periodic samples of offsets.
 func eventsRequest(more ...history.Class) *adminpb.ListGroupEventsRequest {
 	return &adminpb.ListGroupEventsRequest{Kinds: history.KindNames(append(more, history.OffsetChanges, history.Moves, history.LostTimes)...)}
 }
@@ -164,7 +165,8 @@ func addRows(t *table.Table, e *adminpb.GroupEvent) {
 	}
 }
 
-// formatOffsets formats both sides of a change. A move keeps the offset, although its change lacks the broker's side.
+// formatOffsets formats the offsets before and after a change. When a group moves between kcoord and the broker, the offset stays
+// the same. The event stores only kcoord's side, so both results show that offset.
 func formatOffsets(e *adminpb.GroupEvent, c *adminpb.OffsetMove) (before, after string) {
 	before, after = cli.FormatOptional(c.Before), cli.FormatOptional(c.After)
 	switch {

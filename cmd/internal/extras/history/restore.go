@@ -100,8 +100,8 @@ func (f *restoreFlags) complete(req *adminpb.PlanRestoreRequest) (err error) {
 	return err
 }
 
-// restore prints a plan with its warnings, and applies it if that is confirmed. As data, it prints only the plan, so that
-// kcoord offsets apply can read it.
+// restore prints a plan with its warnings, and applies it if the user confirms. In a machine-readable format, it prints only the
+// plan, so that kcoord offsets apply can read it.
 func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, group string, req *adminpb.PlanRestoreRequest) error {
 	req.Group = group
 	if err := f.complete(req); err != nil {
@@ -129,7 +129,8 @@ func (f *restoreFlags) restore(ctx context.Context, a *cli.AdminFlags, group str
 	return cli.ApplyIfConfirmed(ctx, a, &f.ChangeFlags, resp.GetPlan())
 }
 
-// printCandidates lists the changes among which kcoord has refused to choose, if an error has any.
+// printCandidates lists the changes of offsets that an error carries, if any. kcoord attaches them when it refuses to choose
+// among several changes.
 func printCandidates(a *cli.AdminFlags, refusal error) error {
 	for _, detail := range status.Convert(refusal).Details() {
 		candidates, is := detail.(*adminpb.UndoCandidates)

@@ -135,8 +135,8 @@ func withGroup(id, text string) string {
 	return name + ": " + text
 }
 
-// print shows the summary and the warnings last, because a long plan would scroll them away. As data, it prints one plan for
-// each group, like kcoord offsets reset.
+// print shows the summary and the warnings last, because a long plan would scroll them away. In a machine-readable format, it
+// prints one plan for each group, like kcoord offsets reset.
 func (m *manyPlans) print(a *cli.AdminFlags, atMs int64) error {
 	if a.IsData() {
 		for _, plan := range m.plans {

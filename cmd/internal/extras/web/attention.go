@@ -89,7 +89,8 @@ func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	return f
 }
 
-// findingsInTable replaces the findings of the most urgent groups after a search, or with a filter.
+// findingsInTable returns the findings of the groups in the table. After a search or with a filter, the page shows these instead
+// of the findings of the most urgent groups.
 func (n *nowView) findingsInTable() (all []finding) {
 	for _, g := range n.Survey.GetGroups() {
 		for _, f := range g.GetFindings() {
@@ -100,7 +101,7 @@ func (n *nowView) findingsInTable() (all []finding) {
 	return all
 }
 
-// leftOut counts the groups with findings that are not shown.
+// leftOut returns a line that says how many more groups have findings than the page shows, or nil if it shows all.
 func (n *nowView) leftOut(format, noun string, total int, shown []finding) []finding {
 	isShown := map[string]bool{}
 	for _, f := range shown {

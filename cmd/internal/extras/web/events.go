@@ -41,8 +41,8 @@ var repairs = map[history.Origin]struct{ label, headline string }{
 	history.Cured:         {"cure", "The group was cured"},
 }
 
-// IsWork reports whether the event may be the consumers' ordinary work: they may have read the records that it has passed. The page
-// then shows no banner and gives no advice.
+// IsWork reports whether the event may be ordinary progress, because the consumers may have read the records between the old and
+// the new offsets. For such an event, the page shows no banner and gives no advice.
 func (e event) IsWork() bool { return e.GetSuspected() || e.origin() == history.NewerAtBroker }
 
 // Tone returns the color of the event's label.
@@ -89,8 +89,8 @@ func actor(a *adminpb.Actor) string {
 
 func memberName(m *adminpb.Actor) string { return cmp.Or(actor(m), short(m.GetMemberId())) }
 
-// Context names the member and the transaction behind the event. It returns "" if there are none. The member of an event
-// at the broker is not known to be its author.
+// Context names the member and the transaction behind the event. It returns "" if there are none. For an event at the broker, it
+// does not claim that the member caused the event, because that is unknown.
 func (e event) Context() string {
 	if m := e.GetMember(); m != nil && e.GetBy() == nil {
 		name := memberName(m)
@@ -157,7 +157,8 @@ func (e event) What() string {
 	return strings.Join(parts, " ")
 }
 
-// effect describes the change of the offsets. A move keeps them, although its changes lack the broker's side.
+// effect describes how the event has changed the offsets. A move of the group between kcoord and the broker keeps them, although
+// the event stores only kcoord's side of each offset.
 func (e event) effect() string {
 	offsets := count(len(e.GetChanges()), "offset")
 	switch {
@@ -171,7 +172,8 @@ func (e event) effect() string {
 	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && !e.origin().IsRepair())
 }
 
-// summarize says how far some offsets have moved. Only a reset is known to skip the records that it passes.
+// summarize says how far some offsets have moved. Set skips only for a reset: after other changes, the consumers may have read
+// the records between the old and the new offsets.
 func summarize(moves []*adminpb.OffsetMove, skips bool) string {
 	var back, forward, deleted, set int64
 	for _, m := range moves {

@@ -63,7 +63,7 @@ func number(n any) string {
 	return table.Digits(value.Int())
 }
 
-// atLeast formats a sum that may lack some of its terms. Such a sum is unknown if it is 0.
+// atLeast formats a sum. If isPartial says that some terms are missing, it appends "+", and shows a sum of 0 as unknown.
 func atLeast(n any, isPartial bool) string {
 	switch digits := number(n); {
 	case !isPartial:

@@ -28,7 +28,8 @@ const day = 24 * time.Hour
 
 var timeRanges = []timeRange{{"15m", 15 * time.Minute}, {"1h", time.Hour}, {"6h", 6 * time.Hour}, {"24h", day}, {"7d", 7 * day}, {"30d", 30 * day}, {"1y", 365 * day}}
 
-// rangeSince returns the shortest range from an hour on that reaches back further than age, or the longest one.
+// rangeSince returns the shortest time range that covers at least an hour and is longer than age. If none is long enough, it
+// returns the longest range.
 func rangeSince(age time.Duration) timeRange {
 	for _, r := range timeRanges[1:] {
 		if r.Length > age {
@@ -80,7 +81,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true, Findings: true})
 	fetchMemberChecks(ctx, v, &g.refused, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
 	fetch(ctx, v, "the lag", &lag, v.api.ListGroupLag, &adminpb.ListGroupLagRequest{Group: g.ID, SinceMs: since})
-	// Each call for changes of offsets judges the group's whole history, so there is only one.
+	// The server analyzes the group's whole history for each call that lists changes of offsets. So make only one such call.
 	offsetKinds, memberKinds := history.KindNames(history.OffsetChanges, history.Moves, history.LostTimes), history.KindNames(history.MemberEvents)
 	fetch(ctx, v, "the history", &changes, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, Kinds: offsetKinds, Limit: maxEvents})
 	fetch(ctx, v, "the history", &members, v.api.ListGroupEvents, &adminpb.ListGroupEventsRequest{Group: g.ID, SinceMs: since, Kinds: memberKinds, Limit: maxEvents})
@@ -118,7 +119,8 @@ func loadGroup(ctx context.Context, v *view) any {
 	return g
 }
 
-// eventsSince merges two lists into the latest events since a time, oldest first. Only changes may contain earlier events.
+// eventsSince merges two lists, and returns the latest events since a time, oldest first. It filters only the list changes by
+// that time, so the list members must not contain earlier events.
 func eventsSince(since int64, changes, members *adminpb.ListGroupEventsResponse) (events []*adminpb.GroupEvent, isTruncated bool) {
 	events = slices.DeleteFunc(slices.Clone(changes.GetEvents()), func(e *adminpb.GroupEvent) bool { return e.GetAtMs() < since })
 	mayLackChanges := changes.GetTruncated() && len(events) == len(changes.GetEvents()) // the list begins within the range

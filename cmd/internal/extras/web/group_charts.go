@@ -145,7 +145,8 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	return lines
 }
 
-// movesAsSamples replaces each take and give-back with a sample of its offsets. Otherwise the lines would have a gap.
+// movesAsSamples replaces each move of the group between kcoord and the broker with a sample of its offsets. Otherwise the
+// chart's lines would have a gap.
 func movesAsSamples(events []*adminpb.GroupEvent) []*adminpb.GroupEvent {
 	events = slices.Clone(events)
 	for i, e := range events {

@@ -90,10 +90,11 @@ func (g *groupView) clientIDs(events []*adminpb.GroupEvent) func(member string) 
 	return func(member string) string { return cmp.Or(byMember[member], byPrefix[prefix(member)], prefix(member)) }
 }
 
-// stays goes back in time from the current members, because the history may lack the first rebalances.
+// stays returns when each member was in the group. It works backward from the current members, because the history may lack the
+// first rebalances.
 //
-// A join is missing if a rebalance's list was cut, or if the rebalance still runs. The member's stay then begins where
-// the number of members proves that it was there.
+// A member's join is not recorded if the rebalance's list was truncated, or if the rebalance still runs. Its stay then begins at
+// the earliest time at which the member count proves that it was in the group.
 func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays []stay) {
 	until := map[string]int64{} // the members at the time that the loop has reached, and when they leave
 	begin := func(member string, at int64) {

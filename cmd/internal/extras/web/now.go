@@ -72,7 +72,8 @@ func (p *Page) loadNow(ctx context.Context, v *view) any {
 	return n
 }
 
-// describeStatus waits beyond the timeout of an update, because a late status says why the other parts are missing.
+// describeStatus returns the call that reads the status. If the view can wait, the call ignores the view's timeout, because even
+// a late status explains why the other parts are missing.
 func (p *Page) describeStatus(v *view) func(context.Context, *adminpb.DescribeStatusRequest, ...grpc.CallOption) (*adminpb.DescribeStatusResponse, error) {
 	return func(ctx context.Context, _ *adminpb.DescribeStatusRequest, _ ...grpc.CallOption) (*adminpb.DescribeStatusResponse, error) {
 		if v.canWait {

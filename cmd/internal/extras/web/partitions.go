@@ -128,7 +128,7 @@ func sortPartitions(rows []partition, order string) {
 	})
 }
 
-// Unassigned explains the first few topics with unread records in partitions that no member has.
+// Unassigned describes the first few topics that have unread records in unassigned partitions.
 func (g *groupView) Unassigned() []cli.Unassigned {
 	all := cli.UnassignedOf(g.Group)
 	for i := range all {

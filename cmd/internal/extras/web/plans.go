@@ -21,7 +21,8 @@ const (
 	planBackoff = 10 * time.Second
 	// An open view plans again after a pause of pauseFactor times the duration of its plan.
 	pauseFactor = 10
-	// planGrace is how long after that pause it may still show the earlier plan while the next one runs.
+	// planGrace is how long a view may still show the previous plan while the next one runs. It starts when the pause between the
+	// two plans ends.
 	planGrace = 10 * time.Second
 )
 
@@ -41,7 +42,7 @@ type planKey struct {
 	epoch int64 // of the finalized version
 }
 
-// planState is a plan, its progress or its error. The zero value waits for another plan.
+// planState holds a plan, its progress or its error. The zero value means that the plan waits until another plan has finished.
 type planState struct {
 	Began    time.Time
 	Progress *adminpb.PlanProgress
@@ -73,8 +74,8 @@ func newPlans() *plans {
 	return p
 }
 
-// get returns the state of a plan. It starts one if necessary, with the credentials of ctx. A new visit gets no plan that has
-// ended before, because the records may have changed since.
+// get returns the state of a plan. It starts one if necessary, with the credentials of ctx. For a new visit it discards a
+// finished plan, because the records may have changed since.
 func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key planKey, isNewVisit bool) planState {
 	p.mu.Lock()
 	defer p.mu.Unlock()

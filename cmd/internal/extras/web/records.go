@@ -29,7 +29,7 @@ type recordsView struct {
 	IsTruncated bool
 }
 
-// listing has the first records of a name.
+// listing holds the first records of a group or transactional id.
 type listing struct {
 	records     []*adminpb.StoredRecord
 	isTruncated bool

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// fetchMemberChecks is like fetch. A watch sees no commits, so it has no response.
+// fetchMemberChecks is like fetch. In watch-only mode, kcoord sees no commits, so the function leaves *resp unchanged.
 func fetchMemberChecks(ctx context.Context, v *view, resp **adminpb.ListMemberChecksResponse, req *adminpb.ListMemberChecksRequest) {
 	if !v.Node.GetWatchesOnly() {
 		fetch(ctx, v, "refused groups", resp, v.api.ListMemberChecks, req)
@@ -48,8 +48,9 @@ func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	return steps
 }
 
-// refusal shows the group's refused commits without a member, unless a finding already offers the cure. The finding waits
-// until the refusals last, but the status reports the first one.
+// refusal reports that kcoord has refused transactional commits of the group because they named no member. It returns nil if a
+// shown finding already offers kcoord groups cure. That finding appears only when the refusals continue, but the status reports
+// even the first refusal.
 func (g *groupView) refusal(shown []finding) []finding {
 	cure := membercheck.CureCommand(g.ID) + g.adminFlags
 	i := slices.IndexFunc(g.refused.GetChecks(), func(c *adminpb.MemberCheck) bool { return c.GetGroup() == g.ID })

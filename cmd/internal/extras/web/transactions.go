@@ -16,9 +16,9 @@ const (
 	maxTransactions = 1000
 	// maxTopics is the number of topics whose readers a view names.
 	maxTopics = 1000
-	// waitingAge is the age of a transaction from which the view names these readers.
+	// waitingAge is how old a transaction must be before the view lists the groups that read its topics.
 	waitingAge = time.Second
-	// maxReaders is the number of these readers that a view describes, to see whether they wait.
+	// maxReaders limits the groups that a view describes to find out whether a transaction blocks them.
 	maxReaders = 25
 )
 
@@ -165,7 +165,8 @@ func (t *transactionsView) addWaiting(ctx context.Context) {
 	}
 }
 
-// loadBlocking returns the transactions that block the readers of some topics, by group. It leaves out a group if they are unknown.
+// loadBlocking returns, for each group that reads one of the topics, the transactions that block it. A group is missing from the
+// result if kcoord cannot tell whether it is blocked.
 func (t *transactionsView) loadBlocking(ctx context.Context, topics []string, readers map[string]*adminpb.GroupFindings) map[string][]*adminpb.BlockingTransaction {
 	req := &adminpb.DescribeGroupsRequest{Broker: true, Offsets: true}
 	for _, topic := range topics {
@@ -195,7 +196,7 @@ func (x *transaction) is(b *adminpb.BlockingTransaction) bool {
 	return b.GetTransactionalId() == x.GetTransactionalId()
 }
 
-// fenceHeadline names both sides of an event. It returns "" if the other side is unknown.
+// fenceHeadline says who fenced or replaced whom in an event. It returns "" if the event names only one client.
 func fenceHeadline(e *adminpb.TransactionEvent) string {
 	who := client(e.GetPrincipal(), cmp.Or(e.GetUser(), e.GetClientId()), e.GetClientHost())
 	other := client(e.GetOtherPrincipal(), e.GetOtherClientId(), e.GetOtherClientHost())

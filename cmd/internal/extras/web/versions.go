@@ -64,7 +64,8 @@ func (p *Page) loadVersions(ctx context.Context, v *view) any {
 		s.Invalid, v.status = err.Error(), http.StatusBadRequest
 		return s
 	}
-	// Without the script, a link with the parameter reload follows a plan's progress.
+	// Without JavaScript, the visitor follows a plan's progress through a link with the parameter reload. So such a request is
+	// not a new visit.
 	s.Plan = new(p.plans.get(ctx, v.api, planKey{s.To, s.Versions.GetEpoch()}, !v.isUpdate && v.Param("reload") == ""))
 	return s
 }
@@ -78,7 +79,8 @@ func (s *versionsView) IsAtTarget() bool {
 	return plan.GetFrom() == plan.GetTo() && len(plan.GetLosses())+len(plan.GetFeatures()) == 0 && plan.GetRewritten()+plan.GetDeleted() == 0
 }
 
-// UpgradeCommand returns the cheapest undo of the last downgrade, or "" unless that has ended and still applies.
+// UpgradeCommand returns the command that upgrades again, which is the cheapest way to undo the last downgrade. It returns ""
+// while that downgrade runs, and if the version has changed since.
 func (s *versionsView) UpgradeCommand() string {
 	r := s.Versions.GetRewrite()
 	if r.GetUnderWay() || r.GetFrom() == r.GetTo() || r.GetTo() != s.Versions.GetMetadataVersion() {

@@ -169,8 +169,8 @@ func (v *view) Command(format string, values ...any) string {
 	return shell.Command(format, values...) + v.adminFlags
 }
 
-// flagsFor returns the value of view.adminFlags. With TLS it names the certificate, because the page cannot know where the visitor
-// keeps the file of its authority.
+// flagsFor returns the value of view.adminFlags. With TLS, the flags include the fingerprint of kcoord's certificate, because the
+// page cannot know the path of the visitor's CA file.
 func flagsFor(a httpaccess.Access, r *http.Request) string {
 	switch address := addressFor(a, r); {
 	case a.TLS != nil:
@@ -201,7 +201,8 @@ type pager struct {
 	Previous, Next     string // links; "" if there is no such page
 }
 
-// anchors has the places of the lists that may begin far down in their view, by their parameter.
+// anchors maps the page parameter of a list to the list's HTML anchor. It includes the lists that may begin far down in their
+// view.
 var anchors = map[string]string{"page": "#groups", "topics": "#topics", "partitions": "#partitions", "members": "#members", "checks": "#refusals"}
 
 // pageNumber returns the requested page of a list. The first one is 1.

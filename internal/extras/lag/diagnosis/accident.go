@@ -8,7 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// ResetWindow is how long an accident is reported, so that one of the night is still there in the morning.
+// ResetWindow is how long an accident is reported. It is long enough that an operator still sees an overnight accident in the
+// morning.
 const ResetWindow = 24 * time.Hour
 
 // AccidentKinds are the results of Reset.Kind.
@@ -31,8 +32,8 @@ type Reset struct {
 	// IsRewind means that a consumer has gone back by itself.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	// PastRefused is nil for other accidents. It is only counted and logged. Its finding comes from Facts.Refusals, because a
-	// cure ends it.
+	// PastRefused is set only if a commit may have skipped the records of refused commits. Such an accident is only counted and
+	// logged. Its finding comes from Facts.Refusals instead, because kcoord groups cure ends that finding.
 	PastRefused *PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
@@ -40,7 +41,7 @@ type Reset struct {
 	Earlier int    // the number of other such changes within ResetWindow
 }
 
-// PastRefused describes a commit that may have skipped the records of refused ones.
+// PastRefused describes a commit that may have skipped records whose own commits kcoord has refused.
 type PastRefused struct {
 	IsTransactional bool
 	WithoutOffset   int // the partitions that had no offset before

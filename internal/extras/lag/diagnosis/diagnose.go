@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// Late is the age of a waiting record from which its group is late, unless the group has its own time.
+	// Late is how long a record may wait before its group counts as late. Facts.LateAfter can give a group more time.
 	Late = time.Minute
-	// MaxPause is the longest time between two commits of a consumer that is no member. It is Flink's default timeout for a checkpoint.
+	// MaxPause is the longest expected time between two commits of a consumer that does not join its group. It is Flink's default
+	// timeout for a checkpoint.
 	MaxPause = 10 * time.Minute
-	// maxAbsence is the time after its last commit or member from which a group counts as abandoned.
+	// maxAbsence is how long a group must have had neither commits nor members before it counts as abandoned.
 	maxAbsence    = 24 * time.Hour
 	longRebalance = 30 * time.Second
 
-	// Rebalances count as repeated if one client has caused MinRebalances within RebalanceWindow, or all clients together
-	// manyRebalances. A restart of one client causes up to four.
+	// Rebalances count as repeated if, within RebalanceWindow, one client has caused MinRebalances, or all clients together have
+	// caused manyRebalances. A restart of one client causes up to four.
 	RebalanceWindow = 10 * time.Minute
 	MinRebalances   = 6
 	manyRebalances  = 30
@@ -188,15 +189,17 @@ func (f *Facts) hasConsumers(now time.Time) bool {
 	return f.hasOutsiderCommitted() && now.Sub(f.Committed) < MaxPause
 }
 
-// hasOutsiderCommitted reports whether the latest commit to a group without members came from a consumer that was no member.
+// hasOutsiderCommitted reports whether the latest commit to an empty group came from a consumer that assigns its partitions
+// itself.
 func (f *Facts) hasOutsiderCommitted() bool {
 	const slack = time.Second // between the times of a commit and its event
 	return f.Committed.After(later(f.Rebalanced, f.Past.ToolCommit.Add(slack)))
 }
 
-// stuckSince returns the time since which a record has waited in the slowest partition, while its offset has not moved.
-// Without an earlier computation it trusts the record's timestamp, because operators must get the finding at their first look.
-// If a record with an old timestamp has only just arrived, the consumer's next commit ends the finding.
+// stuckSince returns the time since which a record has waited in the slowest partition, while the group's offset there has not
+// moved. If no earlier computation has seen the record arrive, stuckSince trusts the record's timestamp, because operators must
+// get the finding at their first look. If a record with an old timestamp has only just arrived, the consumer's next commit ends
+// the finding.
 func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	p := &f.Slowest
 	if !f.isLate(p.Age, now) || !f.hasConsumers(now) {
@@ -222,15 +225,15 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	return since, now.Sub(since) >= f.late()
 }
 
-// isStanding reports whether the slowest partition is late, and its offset has not moved for as long. Unlike stuckSince, it gives
-// no grace to members that have just come or gone.
+// isStanding reports whether a record in the slowest partition has waited too long, and the group's offset there has not moved
+// for just as long. Unlike stuckSince, it allows no extra time after members have joined or left.
 func (f *Facts) isStanding(now time.Time) bool {
 	since := earlier(f.Slowest.Committed, f.Past.StillSince)
 	return f.isLate(f.Slowest.Age, now) && !since.IsZero() && now.Sub(since) >= f.late()
 }
 
-// triedSince returns the time since which members have failed to move the slowest offset, or zero. Later joins and leaves do not
-// change it, so that a consumer in a crash loop gets no new grace with each of them.
+// triedSince returns the time since which members have failed to move the offset of the slowest partition, or zero. Later joins
+// and leaves do not change it, so that a consumer in a crash loop does not postpone the finding with each restart.
 func (f *Facts) triedSince(now time.Time) (since time.Time) {
 	p, rebalances := &f.Slowest, f.Past.Rebalances
 	arrived := f.arrival(p.Age, now)
@@ -271,7 +274,8 @@ func (f *Facts) abandonedSince(now time.Time) (since time.Time, isAbandoned bool
 	return since, f.isLate(f.Age, now) && f.Members == 0 && !since.IsZero() && now.Sub(since) >= maxAbsence+f.LateAfter
 }
 
-// haveMembersLeft reports whether members were the last consumers of a group that has none now.
+// haveMembersLeft reports whether the last consumers of an empty group were members, and not consumers that assign their
+// partitions themselves.
 func (f *Facts) haveMembersLeft() bool { return !f.Rebalanced.IsZero() && !f.hasOutsiderCommitted() }
 
 // EndsSoon reports whether less than a quarter of the retention time is left, and less than a day.

@@ -49,11 +49,13 @@ type Facts struct {
 	Age           time.Duration // the longest wait of a record; its timestamp counts if that agrees with its arrival
 	Waited        time.Duration // the longest time that kcoord has seen a record wait
 	LacksAges     bool          // kcoord does not look for ages
-	// WaitingSince is a time before which no waiting record has arrived. A timestamp may be older than the arrival.
+	// WaitingSince is the earliest time at which any waiting record can have arrived. The record's timestamp may be older than
+	// that.
 	WaitingSince time.Time
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
-	// Unreadable counts the partitions with a single old offset that kcoord may not read. It may be a marker, so Age ignores it.
+	// Unreadable counts the partitions in which a single old offset waits, and kcoord may not read the topic. That offset may be
+	// a transaction marker, so Age ignores it.
 	Unreadable int
 	// NeverAssigned counts the records in those subscribed partitions that have neither an offset nor a member.
 	NeverAssigned int64
@@ -65,7 +67,8 @@ type Facts struct {
 	Advance    float64 // of the committed offsets during the trend, in records per minute
 	// MinutesOfSlowestPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
 	MinutesOfSlowestPartition float64
-	// TrendPause is the growth of the time since the latest commit, as a share of the trend's span.
+	// TrendPause says how much the time since the latest commit has grown during the trend's period, as a fraction of that
+	// period.
 	TrendPause float64
 
 	// MayHaveMoved means that a second read has not confirmed the offset of Slowest, or the lack of members.
@@ -73,7 +76,7 @@ type Facts struct {
 
 	Slowest Partition
 	Blocker *Blocker // of the partition Slowest; may be nil
-	// PendingBlocker has pending offsets in the group. It may be nil.
+	// PendingBlocker is an open transaction with pending offsets in the group, or nil.
 	PendingBlocker *Blocker
 
 	// RecordRetention is that of the topic whose waiting records are closest to their deletion.
@@ -82,7 +85,7 @@ type Facts struct {
 	OffsetRetention Retention
 
 	Past Past
-	// IsPastUnread means that the history has recent resets or rebalances, and that Past lacks them.
+	// IsPastUnread means that the group's history has recent resets or rebalances that were not read into Past.
 	IsPastUnread bool
 }
 
@@ -94,12 +97,12 @@ type Partition struct {
 	Record          int64         // the offset of its first waiting record; markers and gaps may precede it
 	Age             time.Duration // of its first waiting record
 	Committed       time.Time     // the earliest known commit of this offset
-	// StillSince is a time since which neither the offset has moved, nor the group has gained its first member.
+	// StillSince is a time since which the offset has not moved, and the group has not gained its first member.
 	StillSince time.Time
 	// TriedSince is a time at which the group had members, and since which the offset has not moved although a record waited.
-	// Unlike StillSince, it outlasts those members.
+	// Unlike StillSince, it stays the same when those members leave.
 	TriedSince time.Time
-	// Others counts the other late partitions whose offset stands.
+	// Others counts the group's other late partitions whose offset does not move.
 	Others int
 	// IsUnassigned means that the group has members, and that none of them has the partition.
 	IsUnassigned bool
@@ -141,7 +144,7 @@ type Progress struct {
 	Reader       Client    // the member that has it
 	StillSince   time.Time // it has had its current offset since then, or longer
 	MembersSince time.Time // the group has had members since then, or longer
-	// It had the offset EarlierOffset at the time Earlier.
+	// The partition had the offset EarlierOffset at the time Earlier.
 	Earlier       time.Time
 	EarlierOffset int64
 }

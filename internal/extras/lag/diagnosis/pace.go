@@ -64,7 +64,7 @@ func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	case !stands.IsZero() && now.Sub(stands) >= Late:
 		return 0, false
 	}
-	// The first commit of the trend may include work from before it.
+	// The first commit in the trend's period may cover records that were read before that period.
 	reading, arriving := f.Advance/max(1-f.TrendPause, 1), max(f.Advance+float64(f.Trend), 0)
 	gain := reading - arriving
 	if gain <= tolerance*arriving || float64(f.Records) > gain*longest.Minutes() {

@@ -11,13 +11,16 @@ import (
 )
 
 const (
-	// Refusals count as lasting after minRefusals commits. A fenced zombie stops after fewer.
+	// minRefusals is how many commits must be refused before the refusals count as lasting. A fenced zombie producer stops after
+	// fewer.
 	minRefusals = 3
-	// Within these times, another instance may commit the same partitions. A stale member must also outlast a rebalance.
+	// Refusals must last this long before they count, because another instance of the application may still commit the same
+	// partitions. The refusals of a stale member must also outlast a rebalance.
 	refusalGrace, staleGrace = 5 * time.Second, longRebalance
 )
 
-// isRefused reports whether kcoord keeps refusing the group's transactional commits, or holds its offsets. The few refusals of a zombie do not count.
+// isRefused reports whether kcoord keeps refusing the group's transactional commits, or withholds the group's offsets from its
+// consumers. The few refusals of a zombie producer do not count.
 func (f *Facts) isRefused(now time.Time) bool {
 	r := &f.Refusals
 	switch {

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// The name of a transaction ends these sentences.
+// Blocker.explain completes these sentences with a description of the transaction.
 const (
 	waitsForRecords = ". Consumers with isolation.level=read_committed wait there for "
 	waitsForOffsets = ". Consumers cannot fetch the group's offsets while some are pending in "

@@ -20,7 +20,8 @@ const (
 	fastRound, slowRound, roundTimeout            = time.Second, 4 * time.Second, time.Minute
 	// maxRequests is the number of searches by time in flight.
 	maxRequests = 16
-	// readsFirst is the number of rounds in which reads alone may answer a query.
+	// readsFirst is the number of rounds in which the Finder tries to answer a query with Fetch requests alone, before it also
+	// searches by time.
 	readsFirst = 2
 	// maxRounds ends a search if a broker's answers contradict each other.
 	maxRounds = 100
@@ -138,8 +139,9 @@ func (f *Finder) known(p Partition, log Log, now int64) *Line {
 	return l
 }
 
-// start begins each search whose partition has no running one, and returns the others as waiting. The channels in running are
-// closed when the new searches, and those that the others wait for, have ended.
+// start begins each search whose partition has no search running yet, and returns the other searches as waiting. The result
+// running has the channels of the new searches, and of the searches that block the waiting ones. Each channel is closed when its
+// searches have ended.
 func (f *Finder) start(searches []*search, now int64) (waiting []*search, running map[chan struct{}]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -228,7 +230,8 @@ func (f *Finder) plan(open []*search) (r *round, rest []*search) {
 			}
 			r.times[i][s.Partition] = at
 		}
-		// A search that got no budget tries again, because the reads of this round may need fewer bytes than they have reserved.
+		// A search whose read did not fit into the budget tries again in the next round, because this round's reads may use fewer
+		// bytes than they have reserved.
 		wantsRead := offset >= 0 && len(r.spans) > 0
 		if wantsRead {
 			s.reads++

@@ -15,7 +15,7 @@ const (
 	earliest = 1
 	// firstGuess is the age that is tried before the start of a log, which may be in slow, remote storage.
 	firstGuess = 3_600_000
-	// maxSpare is the number of knots, and of readings, that a Line keeps although no query needs them.
+	// maxSpare is how many unneeded entries a Line keeps in each of its lists, the knots and the readings.
 	maxSpare = 32
 )
 
@@ -165,7 +165,8 @@ func (l *Line) isPrecise(low, high, at int64) bool {
 	return float64(high-low) <= l.precision*float64(at-high+youth)
 }
 
-// split returns the timestamp whose search narrows two bounds most. The result is false if no search is needed.
+// split returns the timestamp to search for next, chosen to narrow the range between low and high the most. The result is false
+// if no search is needed.
 func (l *Line) split(low, high, at int64) (int64, bool) {
 	high = min(high, at)
 	switch {
@@ -218,8 +219,8 @@ func (l *Line) add(k knot) {
 	}
 }
 
-// inherit copies the knowledge of an earlier Line, unless the topic was created again. A new leader may have truncated
-// the log and written other records, so only the knowledge about deleted offsets outlasts a leader.
+// inherit copies the known timestamps from an earlier Line, unless the topic was created again. After a change of the leader, it
+// copies only the facts about deleted offsets, because the new leader may have truncated the log and written other records.
 func (l *Line) inherit(old *Line) {
 	if old == nil || old.log.TopicID != l.log.TopicID || old.log.Start > l.log.Start {
 		return

@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	// maxReadings is the number of offsets in a partition that are read. The highest ones count, because markers and
-	// aborted records mislead most near the end of a log.
+	// maxReadings limits the offsets in a partition whose records a Finder fetches. It chooses the highest offsets, because
+	// markers and aborted records distort an estimated age most near the end of a log.
 	maxReadings = 1_000
 	// maxReads is the number of reads of a partition in one search.
 	maxReads = 32
 	// A read asks for minReadSize bytes. It asks for more if a batch does not fit, or if it has found no record.
 	minReadSize, maxReadSize = 16 << 10, 1<<20 + 1<<10
-	// maxUntimed is the number of reads that look for a timestamp behind a record without a usable one.
+	// maxUntimed limits the reads that look for a later timestamp if a record has no usable one.
 	maxUntimed = 4
-	// stalledAfter is the time after which an offset that has not moved gets the reserve of the budget.
+	// stalledAfter is how long an offset must stay unchanged before its reads may use the reserved half of the budget.
 	stalledAfter = 10_000
 	// rereadAfter is the time after which a record is read again, because compaction may have removed it.
 	rereadAfter = 5 * 60_000
@@ -172,8 +172,8 @@ func (s *search) learnChunk(asked Span, c Chunk, now int64) {
 	}
 }
 
-// timeOf returns the time since which some records wait, or 0. If the first timestamp is missing or in the future, a
-// later one counts: the first record has waited at least as long.
+// timeOf returns the time since which some records have waited, or 0. If the first record's timestamp is missing or in the
+// future, timeOf uses that of a later record, because the first record has waited at least as long.
 func timeOf(records []Record, now int64) int64 {
 	for _, latest := range []int64{now, now + maxSkew} {
 		for _, r := range records {
