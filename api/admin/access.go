@@ -21,8 +21,9 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// Access says who may call the API. With tokens, each call needs one, and its role applies. Otherwise, with mutual TLS,
-// each call needs a certificate, which has the role write. AdmitsOperators is the exception. The zero value allows everything.
+// Access says who may call the API. With tokens, each call needs a token, and gets the token's role. With mutual TLS and no
+// tokens, each call needs a certificate, and gets the role write. See AdmitsOperators for the callers that need no credentials.
+// The zero value allows everything.
 type Access struct {
 	TLS    *tls.Config // nil: no TLS
 	Tokens *Tokens     // may be nil
@@ -78,7 +79,8 @@ var (
 	errNoCertificate = status.Error(codes.Unauthenticated, "the admin API needs a client certificate that it trusts: set --tls-cert")
 )
 
-// Admit returns an error of gRPC unless the caller has the role read. The context must be like that of a call.
+// Admit returns a gRPC error unless the caller has the role read. The context must carry the peer and the metadata, as that of a
+// gRPC call does.
 func (a Access) Admit(ctx context.Context) error {
 	_, _, err := a.identify(ctx)
 	return err
@@ -199,8 +201,9 @@ func (id identity) checkWrite() error {
 // UserKey is the key of the gRPC metadata in which kcoord's commands send the name of their user.
 const UserKey = "kcoord-user-bin"
 
-// userOf returns the user of the operating system behind a call. It prefers the kernel's answer. But root and kcoord's user may
-// name someone else, as they do under sudo. They could edit the log anyway.
+// userOf returns the operating system user who made a call. It prefers the user that the kernel reports to the name that the
+// client sends. But root and kcoord's own user may send another name, as they do under sudo, because they could edit the log
+// anyway.
 func userOf(ctx context.Context) string {
 	claimed, verified := header(ctx, UserKey), identityOf(ctx).local
 	if verified.Name == "" || verified.OwnsData() && claimed != "" {

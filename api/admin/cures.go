@@ -21,7 +21,7 @@ type cures struct {
 	watchesOnly bool
 }
 
-// PlanCure returns the changes that end the refusals of a group.
+// PlanCure returns the changes after which kcoord stops refusing a group's transactional commits.
 func (c *cures) PlanCure(ctx context.Context, req *adminpb.PlanCureRequest) (*adminpb.CurePlan, error) {
 	if c.watchesOnly {
 		return nil, errSeesNoCommits

@@ -20,7 +20,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// maxRecalled is the highest number of groups in a request for which DescribeGroups reads the history.
+// maxRecalled limits the reads of the history: DescribeGroups skips them if a request names more groups than this.
 const maxRecalled = 100
 
 // DescribeGroups describes each group.
@@ -103,8 +103,8 @@ func coordinatorOf(ctx context.Context, n *coordinator.Node, id string) *int32 {
 	return &found[0].NodeID
 }
 
-// addWatched adds the times of the latest commit and rebalance, which the broker does not report. It leaves them out if the
-// watcher is behind.
+// addWatched adds the times of a group's latest commit and rebalance, which the broker does not report. The times come from the
+// watcher, so they are left out while it is behind.
 func addWatched(ctx context.Context, n *coordinator.Node, d *adminpb.DescribedGroup, req *adminpb.DescribeGroupsRequest) {
 	if len(req.GetGroups()) == 1 {
 		_ = inspect.SyncWatcher(ctx, n, d.Group, inspect.SyncPatience)
@@ -140,7 +140,7 @@ func pastRebalance(ctx context.Context, n *coordinator.Node, g *inspect.Group) *
 	return groupEvent(events[0]).GetRebalance().GetRebalance()
 }
 
-// addFindings also says which rules apply to the group and its topics.
+// addFindings adds the findings to a group's description. It also adds the lag rules that apply to the group and its topics.
 func addFindings(m *adminpb.DescribedGroup, v lags.Verdict, rules lag.Rules) {
 	m.Findings, m.CatchUpSeconds = findingMessages(v.Findings()), v.CatchUpSeconds()
 	m.Ignored, m.LateAfterSeconds = unlessZero(v.Rule().IsIgnored), unlessZero(v.Rule().LateAfter.Seconds())

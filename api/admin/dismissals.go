@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// maxDismissed limits the record of one group. It exceeds the number of events that a read of its history returns.
+	// maxDismissed limits how many events can be dismissed for one group at once. A read of the group's history returns fewer.
 	maxDismissed = 50_000
-	// dismissalWriters run at once, so that many groups share a sync.
+	// dismissalWriters is the number of concurrent writes of dismissals. They let many groups share one sync of the disk.
 	dismissalWriters = 64
 )
 

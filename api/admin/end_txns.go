@@ -75,7 +75,7 @@ const (
 		"Otherwise consumers may get a part of a transaction, or its records twice."
 )
 
-// planByID also returns the facts that it has checked.
+// planByID plans to end the transaction of a transactional id. It also returns the state of the id that it has checked.
 func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanCommitRequest, commit bool) (*adminpb.AbortPlan, txn.Explanation, error) {
 	id := req.GetTransactionalId()
 	d, x, err := t.describe(ctx, id)
@@ -175,8 +175,9 @@ func topicsOfPlan(p *adminpb.AbortPlan) txn.Topics {
 	return state.TopicsOf(topics...)
 }
 
-// checkRecords refuses to commit a part of a transaction. A producer adds a partition just before it writes there.
-// The check skips a partition that has not answered. The plan warns about it.
+// checkRecords refuses to commit a transaction that has no records in one of its partitions. A producer adds a partition just
+// before it writes there, so such a transaction is incomplete. The check skips a partition that has not answered, and the plan
+// warns about that partition.
 func checkRecords(p *adminpb.AbortPlan, answered map[entity.TopicPartition]bool) error {
 	var written []txn.Topic
 	for _, r := range p.GetRecords() {
@@ -209,8 +210,9 @@ func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *a
 	}) {
 		return refuse("a group has refused its offsets")
 	}
-	// Events can be lost, and the broker's refusals have none. But a producer adds a partition before it sends offsets. For a
-	// group of the broker, version 1 also adds a shard of kcoord, which stays empty.
+	// The events may not show a refusal: they can be lost, and a refusal by the broker causes none. But a producer adds the
+	// group's partition to the transaction before it sends offsets, so look for such partitions without offsets. With transaction
+	// version 1, a group that the broker coordinates also adds a shard of kcoord, which gets no offsets.
 	groups, err := t.groupsByShard(ctx, x)
 	if err != nil {
 		return err
@@ -289,7 +291,8 @@ func (t *transactions) applyEnd(ctx context.Context, plan *adminpb.AbortPlan, co
 	return nil
 }
 
-// endByID ends the transaction of a transactional id. In the same step, the coordinator checks that it is the one in the plan.
+// endByID ends the transaction of a transactional id. The coordinator checks atomically that the transaction is still the one in
+// the plan.
 func (t *transactions) endByID(ctx context.Context, plan *adminpb.AbortPlan, commit bool) (err error) {
 	id := plan.GetTransactionalId()
 	only := txn.Producer{ID: txn.ProducerID(plan.GetProducerId()), Epoch: txn.Epoch(plan.GetProducerEpoch())}
@@ -320,8 +323,8 @@ func (t *transactions) endByID(ctx context.Context, plan *adminpb.AbortPlan, com
 	return txnStatus(r.Code, id)
 }
 
-// unchangedTopics repeats the checks of a commit's plan, and returns all partitions of its transaction. It fails if the
-// producer has gone on since the plan.
+// unchangedTopics repeats the checks for a planned commit, and returns all partitions of the transaction. It fails if the
+// producer has added to the transaction or begun another one since the plan was made.
 func (t *transactions) unchangedTopics(ctx context.Context, plan *adminpb.AbortPlan) (txn.Topics, error) {
 	id := plan.GetTransactionalId()
 	now, x, err := t.planByID(ctx, &adminpb.PlanCommitRequest{TransactionalId: id, ProducerId: &plan.ProducerId, ProducerEpoch: &plan.ProducerEpoch}, true)

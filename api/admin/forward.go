@@ -47,11 +47,12 @@ var (
 	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
 	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 	errOldLeader  = status.Error(codes.Unimplemented, "the quorum's leader runs an older release of kcoord, which lacks this call: upgrade it, or choose another leader with kcoord quorum transfer")
-	// errShardFailed is the first sign that a leader has lost its term: its shards fail before its route ends.
+	// errShardFailed is the first error that calls get when a node stops leading, because its shards fail before its Route ends.
 	errShardFailed = inspect.Status(coordinator.ErrNotCoordinator)
 )
 
-// IsOldLeader reports whether the node that was called knows a call, but its leader does not.
+// IsOldLeader reports whether a call failed because the quorum's leader lacks the method, although the node that was called has
+// it.
 func IsOldLeader(err error) bool { return errors.Is(err, errOldLeader) }
 
 // IsLeaderChange reports whether a call has failed because the quorum has lost its leader. The node that was called is

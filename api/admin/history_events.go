@@ -15,7 +15,7 @@ import (
 
 var sourceNames = map[history.Source]string{history.BrokerLog: "log", history.BrokerPoll: "poll"}
 
-// eventKinds parses the names of kinds. No names stand for all kinds.
+// eventKinds parses the names of event kinds. An empty list selects all kinds.
 func eventKinds(names, optional []string) (kinds []history.Kind, err error) {
 	var known []string
 	for _, kind := range history.KindsOf() {
@@ -34,7 +34,7 @@ func eventKinds(names, optional []string) (kinds []history.Kind, err error) {
 // defaultHistoryLimit is the length of a list whose request has no limit.
 const defaultHistoryLimit = 1000
 
-// maxChanges limits the changes in a list of events, except for its latest event.
+// maxChanges limits the total number of offset changes in a list of events. The limit does not apply to the latest event.
 const maxChanges = 200_000
 
 // listEvents returns at most limit events. It thins the samples first, and then leaves out the oldest events.

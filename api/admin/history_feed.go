@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// maxFollowedGroups is the number of groups that an entry names for a caller that follows.
+// maxFollowedGroups limits the group ids in each entry of the event list, if the caller follows the list for new events.
 const maxFollowedGroups = 10
 
 // ListEvents lists the events of all groups.

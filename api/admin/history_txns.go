@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxTxnRecords limits the records that are read for one id. A producer that is refused for a month causes fewer.
+	// maxTxnRecords limits the history records that are read for one transactional id. Even a month of refusals of its producer
+	// writes fewer.
 	maxTxnRecords = 4096
 	// maxTxnEvents limits the events that Of returns.
 	maxTxnEvents = 256
@@ -48,7 +49,7 @@ func (r txnHistory) Of(ctx context.Context, id string, inMemory []txn.Event) ([]
 	return all, r.addDepartures(ctx, events, all)
 }
 
-// addDepartures adds to each refusal of a member what the history of its group says about that member.
+// addDepartures looks up each refused group member in the history of its group, and adds the result to the event of the refusal.
 func (r txnHistory) addDepartures(ctx context.Context, events []txn.Event, converted []*adminpb.TransactionEvent) error {
 	ofGroup := map[string][]history.Event{}
 	for i, ev := range slices.Backward(events) {
@@ -105,12 +106,13 @@ func (r txnHistory) Fences(ctx context.Context, limit int, withoutRestarts bool,
 	return txnEvents(fences), nil
 }
 
-// findOther looks up the other side of an event, if that client initialised the id before a restart.
+// findOther looks in the history for the second client of an event, such as the producer that was fenced. The event lacks that
+// client if it initialized the transactional id before kcoord restarted.
 func (r txnHistory) findOther(ctx context.Context, ev *txn.Event) error {
 	if !ev.LacksOther() || r.IsOff() {
 		return nil
 	}
-	// The event itself may be among them, and later ones of the same millisecond.
+	// Read several producer starts, because the latest ones may be this event itself, or later events of the same millisecond.
 	q := history.Query{Kinds: []history.Kind{history.ProducerStarted}, Until: ev.At, Last: 16}
 	starts, err := r.Node.TxnHistory(ctx, ev.TransactionalID, q)
 	ev.FindOther(txn.MergeEvents(ev.TransactionalID, starts, nil))

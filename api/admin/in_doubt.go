@@ -35,7 +35,8 @@ func (t *transactions) ListInDoubt(ctx context.Context, _ *adminpb.ListInDoubtRe
 	return &adminpb.ListInDoubtResponse{Transactions: t.doubtPlans(ctx, node.Doubts().InDoubt(), false), Incomplete: errorText(incomplete)}, nil
 }
 
-// searchDoubts uses at most half of the caller's time, so that a slow broker cannot hide the stored transactions in doubt.
+// searchDoubts searches for more transactions in doubt. It uses at most half of the caller's time, so that the caller can still
+// report the stored ones if a broker is slow.
 func (t *transactions) searchDoubts(ctx context.Context, doubts coordinator.Doubts) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -60,8 +61,8 @@ func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.In
 	})
 }
 
-// selectDoubts returns at most one transaction in doubt. It fails if the arguments could also mean another transaction.
-// Without a transactional id, it also fails if there is none.
+// selectDoubts returns the transaction in doubt that the arguments identify, if there is one. It fails if they could also mean
+// another transaction. Finding none is an error only if the transactional id is empty.
 func (t *transactions) selectDoubts(ctx context.Context, id string, producer *int64) ([]coordinator.InDoubt, error) {
 	if id != "" && len(t.storedDoubts(id, producer)) == 0 {
 		return nil, nil
@@ -137,7 +138,8 @@ func (t *transactions) endDoubt(ctx context.Context, plan *adminpb.AbortPlan, co
 	return nil
 }
 
-// waitsForOperator describes an id whose record has forgotten its transaction in doubt. Otherwise it returns "".
+// waitsForOperator returns a text that asks for the operator's decision, if a transactional id has a transaction in doubt. The
+// id's own record may no longer show that transaction. For other ids, it returns "".
 func (t *transactions) waitsForOperator(id string) string {
 	if len(t.storedDoubts(id, nil)) == 0 {
 		return ""

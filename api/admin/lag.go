@@ -100,7 +100,8 @@ func surveyMessage(in *inspect.Inspector, v *lags.Survey) *adminpb.SurveyGroupsR
 	return resp
 }
 
-// addSharedAccidents replaces the findings that they stand for.
+// addSharedAccidents adds the accidents that several groups share to the response, and removes the matching findings of the
+// single groups.
 func addSharedAccidents(resp *adminpb.SurveyGroupsResponse, v *lags.Survey) {
 	const examples = 5
 	for _, a := range v.SharedAccidents {

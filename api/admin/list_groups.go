@@ -140,7 +140,7 @@ func (g *groups) listPage(ctx context.Context, req *adminpb.ListGroupsRequest, l
 	return page, nextPage, nil
 }
 
-// awaitLag returns the lag of all groups, or nil. It sets the fields of the response that say what the lag lacks.
+// awaitLag returns the lag of all groups, or nil. If that lag is incomplete, it sets the fields of the response that say why.
 func (g *groups) awaitLag(ctx context.Context, req *adminpb.ListGroupsRequest, resp *adminpb.ListGroupsResponse, began time.Time) (*lag.Snapshot, error) {
 	node := g.inspector.Node()
 	if node == nil {

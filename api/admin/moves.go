@@ -36,12 +36,12 @@ var errWatchesOnly = status.Error(codes.FailedPrecondition, "kcoord watch coordi
 
 type moveStream = grpc.ServerStreamingServer[adminpb.MovesResponse]
 
-// PlanMoves checks moves without making them.
+// PlanMoves checks whether groups or transactional ids can move between kcoord and the broker. It moves nothing.
 func (m *moves) PlanMoves(req *adminpb.MovesRequest, stream moveStream) error {
 	return m.run(req, stream, true)
 }
 
-// ApplyMoves makes moves.
+// ApplyMoves moves groups or transactional ids between kcoord and the broker.
 func (m *moves) ApplyMoves(req *adminpb.MovesRequest, stream moveStream) error {
 	return m.run(req, stream, false)
 }
@@ -112,7 +112,8 @@ func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {
 	}
 }
 
-// reportQueue keeps a caller that does not read from delaying the moves, during which clients wait.
+// reportQueue buffers the progress reports of ApplyMoves, so that a caller that does not read them cannot delay the work. Kafka
+// clients wait while their group or transactional id changes its owner.
 type reportQueue struct {
 	changed chan struct{}
 
@@ -154,7 +155,7 @@ func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
 	}
 }
 
-// moveStatus converts an error that concerns all names to a gRPC status.
+// moveStatus converts an error of a whole request, not of one group or transactional id, to a gRPC status.
 func moveStatus(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return status.FromContextError(err).Err()
@@ -162,7 +163,7 @@ func moveStatus(err error) error {
 	return inspect.Status(err)
 }
 
-// ResumeMirror ends a bypass of a group.
+// ResumeMirror lets kcoord copy a group's offsets to the broker again, after a client has bypassed kcoord and committed there.
 func (m *moves) ResumeMirror(ctx context.Context, req *adminpb.ResumeMirrorRequest) (*adminpb.ResumeMirrorResponse, error) {
 	if m.node == nil {
 		return m.UnimplementedMovesServer.ResumeMirror(ctx, req)

@@ -65,7 +65,7 @@ type statusService struct {
 	describe func(context.Context) (*adminpb.DescribeStatusResponse, error) // may be nil
 }
 
-// DescribeStatus tells what needs attention.
+// DescribeStatus reports the problems that need an operator's attention.
 func (s *statusService) DescribeStatus(ctx context.Context, req *adminpb.DescribeStatusRequest) (*adminpb.DescribeStatusResponse, error) {
 	if s.describe == nil {
 		return s.UnimplementedStatusServer.DescribeStatus(ctx, req)

@@ -13,7 +13,8 @@ func AtBroker(id string, isTxn bool) string {
 	return inspect.AtBrokerError{ID: id, IsTxn: isTxn}.Error()
 }
 
-// ownerName returns "" if the server knows no owners.
+// ownerName returns the API's name for the owner of a group or transactional id. It returns "" if this server never leaves any to
+// the broker.
 func ownerName(in *inspect.Inspector, isAtBroker bool) string {
 	switch {
 	case isAtBroker:

@@ -82,7 +82,7 @@ func restoreOf(req *adminpb.PlanRestoreRequest) *plans.Restore {
 	return r
 }
 
-// CheckOffsets runs ApplyOffsets without its changes.
+// CheckOffsets makes the checks of ApplyOffsets, but changes nothing.
 func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsRequest) (*adminpb.CheckOffsetsResponse, error) {
 	if req.GetPlan() == nil {
 		return nil, status.Error(codes.InvalidArgument, "the request has no plan")
@@ -124,7 +124,7 @@ func (o *offsets) ApplyOffsets(ctx context.Context, req *adminpb.OffsetsPlan) (*
 	return resp, nil
 }
 
-// planOf is the reverse of planMessage. The message has no field for MayImport: an absent reason means true.
+// planOf is the reverse of planMessage. The message has no field for MayImport, so planOf sets it if the message has no reason.
 func planOf(m *adminpb.OffsetsPlan) *plans.Plan {
 	plan := &plans.Plan{Group: m.GetGroup(), Reason: m.GetReason(), MayImport: m.Reason == nil, IsAtBroker: m.GetAtBroker()}
 	plan.Changes = make([]plans.Change, len(m.GetChanges()))

@@ -73,7 +73,7 @@ func withoutProgress(members []quorum.Member) (all []quorum.Progress) {
 	return all
 }
 
-// observersOf omits the observers that were removed, and have stopped.
+// observersOf returns the observers, without those that have been removed and have also stopped.
 func observersOf(d quorum.Description) []quorum.Progress {
 	return slices.DeleteFunc(slices.Clone(d.Observers), quorum.Progress.HasLeft)
 }
@@ -168,7 +168,8 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 		default:
 			return status.Errorf(codes.NotFound, "%s is not a voter or an observer: kcoord quorum describe lists the nodes", requestedNode(req))
 		}
-		// A retry must not remove the node's next disk, which may have joined meanwhile.
+		// Pin the directory id. The node may have joined again with a new disk meanwhile, and a retry must not remove that
+		// member.
 		req = &adminpb.VoterRequest{NodeId: m.Node, DirectoryId: directoryID(m)}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(voters), WasObserver: !isVoter}
 		return q.replica.Remove(context.WithoutCancel(ctx), m.Node, m.Directory)

@@ -79,7 +79,7 @@ func (r *records) ListRecords(req *adminpb.ListRecordsRequest, stream adminpb.Re
 	return failure
 }
 
-// read sends the records of a name to a channel. It fails if there are none.
+// read sends the stored records of a group or transactional id to a channel. It fails if there are none.
 func (r *records) read(ctx context.Context, node *coordinator.Node, name entity.Name, pages chan<- []*adminpb.StoredRecord) error {
 	var page []*adminpb.StoredRecord
 	pageBytes := 0
@@ -120,7 +120,7 @@ func (r *records) send(ctx context.Context, pages chan<- []*adminpb.StoredRecord
 	}
 }
 
-// noRecordsError says why a name has no stored records.
+// noRecordsError says why a group or transactional id has no stored records.
 func noRecordsError(ctx context.Context, node *coordinator.Node, name entity.Name) error {
 	answer, err := node.Owner(ctx, ownership.Question{Name: name})
 	switch {

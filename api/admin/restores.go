@@ -73,7 +73,7 @@ func batchMessages(batches []*restore.Batch) (all []*adminpb.ChangeBatch) {
 	return all
 }
 
-// authorOf is actorOf for a call that may be part of a command.
+// authorOf returns the client of a gRPC call, like actorOf. It adds the command for many groups that the call may be part of.
 func authorOf(ctx context.Context, c *adminpb.Command) history.Actor {
 	by := actorOf(ctx)
 	by.Command = history.Command{ID: c.GetId(), Groups: c.GetGroups()}

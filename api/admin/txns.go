@@ -107,8 +107,9 @@ func (t *transactions) listedTxns(listed []inspect.ListedTxn, isAtBroker bool) (
 	return all
 }
 
-// addMoveNotes marks the ids that wait to move, and those whose producer still needs kcoord. A listing of kcoord's ids also
-// gets the latter, because operators stop kcoord when it is empty.
+// addMoveNotes marks the transactional ids that wait for a change of owner, and those whose producer still needs kcoord after the
+// id has returned to the broker. It also adds the latter to a list of kcoord's own ids, because operators stop kcoord when that
+// list is empty.
 func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, notes map[string]txn.MoveNotes, resp *adminpb.ListTransactionsResponse) {
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		n := notes[x.TransactionalId]
@@ -129,7 +130,8 @@ func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, 
 	slices.SortFunc(resp.Transactions, func(a, b *adminpb.ListedTransaction) int { return cmp.Compare(a.TransactionalId, b.TransactionalId) })
 }
 
-// waitingMove returns the target of the move that waits, and why it has failed. Both are empty if no move waits.
+// waitingMove returns the new owner for which a transactional id is waiting, and why the change of owner has failed so far. Both
+// are empty if no change is pending.
 func waitingMove(n txn.MoveNotes, owner string) (target, problem string) {
 	if n.WaitsFor == ownership.Nobody || n.WaitsFor.String() == owner {
 		return "", ""
@@ -186,8 +188,8 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 	return resp, nil
 }
 
-// describe describes an id and its waiting move. For an id of the broker, it returns both a description and an
-// inspect.AtBrokerError.
+// describe describes a transactional id, including a pending change of its owner. For an id of the broker, it returns both a
+// description and an inspect.AtBrokerError.
 func (t *transactions) describe(ctx context.Context, id string) (d *adminpb.DescribedTransaction, x txn.Explanation, err error) {
 	x, err = inspect.AskTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: id})
 	if inspect.IsAtBroker(err) {
@@ -273,7 +275,7 @@ func (t *transactions) groupsByShard(ctx context.Context, x txn.Explanation) ([]
 	return all, nil
 }
 
-// usualMarkerTime is how long a missing marker needs no explanation.
+// usualMarkerTime is how long the write of a transaction marker may take before the description explains the delay.
 const usualMarkerTime = 5 * time.Second
 
 // waitsFor describes what a transaction waits for.

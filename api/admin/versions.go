@@ -87,7 +87,8 @@ func refusedDowngrade(r *features.Refusal) *adminpb.RefusedDowngrade {
 	return out
 }
 
-// unservedClients advises the version before the latest downgrade, if that is new enough.
+// unservedClients lists the groups and transactional ids that the current version cannot serve, and recommends a version to
+// upgrade to. It recommends the version from before the latest downgrade, if that is new enough.
 func unservedClients(n *coordinator.Node, current metadataversion.Version, latest *adminpb.Rewrite) *adminpb.UnservedClients {
 	groups, ids := n.Unserved()
 	if len(groups)+len(ids) == 0 {
@@ -167,7 +168,8 @@ func (v *versions) PlanDowngrade(req *adminpb.PlanDowngradeRequest, stream grpc.
 	return stream.Send(&adminpb.PlanDowngradeResponse{Step: &adminpb.PlanDowngradeResponse_Plan{Plan: downgradePlan(plan, v.unchangedCluster())}})
 }
 
-// unchangedCluster returns nil if there is no cluster apart from kcoord.
+// unchangedCluster returns the note that the Kafka cluster keeps its own metadata.version. It returns nil if the broker is
+// embedded in kcoord.
 func (v *versions) unchangedCluster() *adminpb.UnchangedCluster {
 	if v.clusterVersion == nil {
 		return nil

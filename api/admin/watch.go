@@ -16,8 +16,9 @@ import (
 // maxWatching limits how many WatchGroup streams may be open at the same time.
 const maxWatching = 1000
 
-// pausePerMember spaces the descriptions of a consumer group. In a rebalance, each member changes the group with its
-// heartbeats. Without the pause, describing a large group after each change would keep its shard busy.
+// pausePerMember, times the number of members, is the pause between two descriptions of a consumer group. In a rebalance, each
+// member changes the group with its heartbeats. Without the pause, describing a large group after each change would keep its
+// shard busy.
 const pausePerMember = 200 * time.Microsecond
 
 // WatchGroup sends the state of a group and its changes. A signal from the coordinator only means that something may
@@ -69,8 +70,8 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 	}
 }
 
-// watchAtBroker sends a group of the broker if it has changed, and then waits for the next question. A failure ends only a stream
-// that has sent nothing yet, because a coordinator may be moving.
+// watchAtBroker sends the description of a group of the broker if it has changed, and then waits until it is time to poll again.
+// A failure ends the stream only if nothing has been sent yet, because the group's coordinator may just be changing.
 func (g *groups) watchAtBroker(stream grpc.ServerStreamingServer[adminpb.DescribedGroup], found *inspect.Group, last *adminpb.DescribedGroup) (*adminpb.DescribedGroup, error) {
 	ctx := stream.Context()
 	now := described(found)

@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// Caller is the client that asked for a change. Principal is verified. User is verified if the kernel has identified
-// the client, and that is neither root nor kcoord's user.
+// Caller is the client that asked for a change. Principal is always verified. User is verified only if the kernel has identified
+// the client as a user other than root and kcoord's own.
 type Caller struct {
 	Address   string // host:port
 	Principal string // authenticated identity, such as "User:alice"; empty without authentication

@@ -6,13 +6,13 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// Move is a kind of move between kcoord and the broker.
+// Move is a kind of move of a group or transactional id between kcoord and the broker.
 type Move struct {
 	IsTxn    bool // it moves a transactional id, and not a group
 	ToBroker bool
 }
 
-// Command returns the command that moves one name.
+// Command returns the command that moves one group or transactional id.
 func (m Move) Command(name string) string {
 	family, verb := "groups", "take"
 	if m.IsTxn {
@@ -29,7 +29,8 @@ func (m Move) Done(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moved to " + m.target())
 }
 
-// GuardChanged logs a take or give-back of a streams group, which changes only its member check.
+// GuardChanged logs that `kcoord groups take` or `give-back` has turned the member check of a streams group on or off. The group
+// itself stays at the broker.
 func (m Move) GuardChanged(log zerolog.Logger, by Caller, name string) {
 	text := "turned the member check on for a group of the broker"
 	if m.ToBroker {
@@ -38,12 +39,12 @@ func (m Move) GuardChanged(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg(text)
 }
 
-// Waiting logs a move that kcoord makes later.
+// Waiting logs that a transactional id will change its owner later, as soon as its producer can follow.
 func (m Move) Waiting(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moves to " + m.target() + " as soon as its producer can follow")
 }
 
-// Unconfirmed logs a move that was still running when its caller left.
+// Unconfirmed logs a change of owner that was still running when the operator's call ended.
 func (m Move) Unconfirmed(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("the caller left during a move to " + m.target() + ", but it may take effect")
 }

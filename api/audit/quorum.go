@@ -16,7 +16,7 @@ func VoterRemoved(log zerolog.Logger, by Caller, node int32) {
 	quorumChange(log, by, "add", node).Msgf("removed node %d from the voters", node)
 }
 
-// ObserverRemoved logs that an observer may stop without being reported.
+// ObserverRemoved logs that an observer was removed, so that kcoord no longer reports it when it stops.
 func ObserverRemoved(log zerolog.Logger, by Caller, node int32) {
 	Line(log, "quorum").EmbedObject(by).Str("undo", "start the node, or keep it running").Msgf("removed node %d from the observers", node)
 }

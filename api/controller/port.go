@@ -39,8 +39,9 @@ type Options struct {
 
 	// Authorize is true if a broker authorizes the requests of tools.
 	Authorize bool
-	// Nodes lists the principals of the nodes' certificates, or their alternative names after "URI:". If it is empty, every trusted
-	// certificate belongs to a node. With Authorize, only those with this node's subject do.
+	// Nodes lists the certificates that belong to nodes, each by its principal or by "URI:" and an alternative name. If Nodes is
+	// empty, every trusted certificate belongs to a node, unless Authorize is set. In that case, only certificates with this
+	// node's own subject do.
 	Nodes []string
 }
 

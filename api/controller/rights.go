@@ -69,12 +69,13 @@ func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg
 	return nil, nil
 }
 
-// operations has the operation of each right in the table rights.
+// operations maps each right in the table rights to its ACL operation.
 var operations = map[access.Right]kmsg.ACLOperation{
 	access.ClusterDescribe: kmsg.ACLOperationDescribe, access.ClusterAlter: kmsg.ACLOperationAlter, access.ClusterAction: kmsg.ACLOperationClusterAction,
 }
 
-// isAllowedAtHost applies the ACLs for hosts, because the broker sees kcoord's address instead of the tool's.
+// isAllowedAtHost applies the ACLs that name a host. The broker cannot apply them, because it sees kcoord's address instead of
+// the tool's.
 func (s *session) isAllowedAtHost(ctx context.Context, r access.Right) (bool, error) {
 	set, err := s.brokers.HostACLs(ctx)
 	if err != nil || set.IsEmpty() {

@@ -87,7 +87,7 @@ func formatFinding(f check.Finding) string {
 	return level + "  " + strings.Join(lines, "\n      ") + "\n"
 }
 
-// placeTopics returns that command with the settings of this check.
+// placeTopics returns the command line of kcoord place-topics, with the same settings as this check.
 func (c *checkCommand) placeTopics(protocol config.Protocol) string {
 	format := check.PlaceTopics
 	var values []any
@@ -114,7 +114,8 @@ func (c *checkCommand) placeTopics(protocol config.Protocol) string {
 func askAdmin(admin *cli.AdminFlags) check.AskKcoord {
 	return func(ctx context.Context) *adminpb.ClusterFeatures {
 		var resp *adminpb.DescribeVersionsResponse
-		// After an error, the finding names a command that has the flags for credentials, and that shows the error.
+		// The error can be ignored here. The finding then names another command, which has flags for credentials and shows the
+		// error.
 		_ = admin.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 			resp, err = api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
 			return err

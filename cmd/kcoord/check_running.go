@@ -15,8 +15,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// runningProblems returns the problems for which the running kcoord sends operators to this check, and its silent nodes. They are
-// warnings, because the exit code is about the planned settings. It ignores a kcoord with another upstream, unless that refuses the caller.
+// runningProblems asks the running kcoord for the problems whose advice is to run kcoord check, and for its silent nodes. It
+// returns them as warnings, because the exit code is only about the planned settings. It ignores a kcoord that has another
+// upstream. If kcoord refuses the caller, it warns of that instead.
 func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
 	var status *adminpb.DescribeStatusResponse
 	var refusal *grpcstatus.Status
@@ -39,7 +40,8 @@ func runningProblems(ctx context.Context, planned config.Config) (found []check.
 	return found
 }
 
-// checkCommandFor returns kcoord check with the flags of a server, for any working folder. It hides secrets.
+// checkCommandFor returns the command line of kcoord check with the flags of a server. The command works from any folder, and its
+// secrets are hidden.
 func checkCommandFor(command string, f *cli.ServerFlags, upstream *string, commandConfig string) string {
 	var values []any
 	add := func(flag string, value *string) {

@@ -51,7 +51,8 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	return nil, usererror.Errorf("%w (see %s --help)", err, command)
 }
 
-// commandLine has the words of a command line by their roles. Unlike kong, it goes on after an unknown flag.
+// commandLine holds the words of a command line, sorted by their roles. Unlike kong's parser, its parser goes on after an unknown
+// flag.
 type commandLine struct {
 	command   *kong.Node
 	path      []string // the words that name the command
@@ -87,7 +88,8 @@ func splitCommandLine(app *kong.Node, words []string) commandLine {
 // flagStart matches flags, but no negative numbers.
 var flagStart = regexp.MustCompile(`^-\D`)
 
-// longFlag returns the long form of a flag, and whether its value follows. It assumes that for an unknown long flag.
+// longFlag returns the long form of a flag, and whether the next word is its value. It assumes that an unknown long flag takes a
+// value.
 func (l commandLine) longFlag(word string) (name string, takesValue bool) {
 	if f := findFlag(l.command, word); f != nil {
 		return "--" + f.Name, !f.IsBool()
@@ -133,8 +135,8 @@ func (l commandLine) groupFlags() (ids []string) {
 	return ids
 }
 
-// checkOneGroup fails if a command that takes one group or patterns has got several groups. Patterns cannot simply replace
-// them, because an undo would then reverse one command, and not the latest change of each group.
+// checkOneGroup fails if offsets undo or offsets restore has got several --group flags. It does not turn them into patterns,
+// because an undo with patterns reverses one command, and not the latest change of each group.
 func (l commandLine) checkOneGroup() error {
 	ids := l.groupFlags()
 	if len(ids) < 2 || l.command.Path() != "offsets undo" && l.command.Path() != "offsets restore" {

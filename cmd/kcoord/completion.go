@@ -113,7 +113,8 @@ func candidates(node *kong.Node, flag *kong.Flag, positional int, last string, w
 	return storedNames(argument.Name, words)
 }
 
-// storedNames returns the names that a running kcoord knows for an argument, or nothing if it does not respond quickly.
+// storedNames returns the groups or transactional ids that can complete an argument. It asks the running kcoord, and returns
+// nothing if that does not respond quickly.
 func storedNames(argument string, words []string) (names []string) {
 	var flags []string
 	for _, flag := range []string{"--admin", "--config"} {

@@ -127,7 +127,8 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *
 	})
 }
 
-// checkNoNewNames repeats the check of --back, because the running nodes may not have read their settings again.
+// checkNoNewNames checks again for --back that kcoord owns no groups or transactional ids. Running nodes that have not reloaded
+// their settings may have taken new ones.
 func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.AdminFlags) error {
 	if !p.Back {
 		return nil
@@ -140,7 +141,8 @@ func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.Adm
 	})
 }
 
-// checkOwnsNothing fails if a data broker would take over with the mirror's older offsets, or without kcoord's transactions.
+// checkOwnsNothing fails if kcoord still coordinates groups or transactional ids. A data broker would take them over with an
+// older copy of the offsets, or without kcoord's transactions.
 func checkOwnsNothing(ctx context.Context, api cli.API) (warnings []string, err error) {
 	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true})
 	if err != nil {

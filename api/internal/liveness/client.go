@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// If kcoord's own host loses its network, brokers and clients go silent together. A client would learn of a closed connection
-// only when its next request fails, which ends some applications. So its idle connections outlast the outage, as they do at a broker.
+// If kcoord's own host loses its network, brokers and clients go silent together. If kcoord closed the connections, a client
+// would notice only when its next request fails, and that ends some applications. So the connections of an idle client stay open
+// through the outage, as they do at a broker.
 
-// maxProbedSilence is the longest silence of a running host that gets the probes of keepAlive.
+// maxProbedSilence is the longest time for which a running host stays silent while it gets the probes of keepAlive.
 const maxProbedSilence = 5 * time.Second
 
 // User tells which client uses a connection to a broker. kcoord's own connections have none. It is safe for concurrent use.
@@ -17,7 +18,8 @@ type User struct{ client atomic.Pointer[client] }
 
 func (u *User) self() *User { return u }
 
-// UserOf returns the User that a connection embeds. If it has none, the result has no effect.
+// UserOf returns the User that a connection embeds. If the connection embeds none, UserOf returns a new User whose use has no
+// effect.
 func UserOf(nc net.Conn) *User {
 	if c, ok := nc.(interface{ self() *User }); ok {
 		return c.self()
@@ -36,8 +38,8 @@ func (u *User) SetClient(socket *net.TCPConn, isIdle func() bool) {
 	u.client.Store(&client{socket: socket, isIdle: isIdle})
 }
 
-// probeClient sends frequent probes, which the client's host must answer. Or it returns to the rare probes that Go
-// sets for an accepted connection.
+// probeClient turns frequent TCP keep-alive probes on or off for the client's connection. The client's host must answer them.
+// When they are off, the connection has the rare probes that Go sets for an accepted connection.
 func (u *User) probeClient(isOn bool) {
 	c := u.client.Load()
 	if c == nil || c.isProbed == isOn {

@@ -15,7 +15,8 @@ const (
 	maxSilence = 10 * time.Second
 	// recheck is the last part of maxSilence. It gives the peer time to answer a packet that has just left.
 	recheck = time.Second
-	// suspicion is the silence after which the client gets probes too. It leaves time for three, because one may be lost.
+	// suspicion is how long the peer may be silent before kcoord also probes the client that uses the connection. It leaves time
+	// for three probes, because one may be lost.
 	suspicion = maxSilence - 3*time.Second
 )
 
@@ -48,7 +49,7 @@ func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 	return c
 }
 
-// watchedSocket keeps the methods of its socket, so that several buffers need one system call.
+// watchedSocket exposes all methods of its socket, so that a write of several buffers still takes one system call.
 type watchedSocket struct {
 	*net.TCPConn
 	User
@@ -58,14 +59,15 @@ type watchedSocket struct {
 // Socket lets a wire.Reader splice and make raw system calls.
 func (c *watchedSocket) Socket() *net.TCPConn { return c.TCPConn }
 
-// Close leaves a throttling broker the usual time to read the last requests. Linux drops a closed socket as soon as its
-// backoff reaches the limit.
+// Close restores the kernel's usual backoff, and closes the socket. Linux drops a closed socket as soon as its backoff reaches
+// the limit. With the lowered limit, a throttling broker would have less time to read the last requests.
 func (c *watchedSocket) Close() error {
 	c.restoreBackoff()
 	return c.TCPConn.Close()
 }
 
-// silenceWatch costs a healthy connection one system call every few seconds, and no goroutine.
+// silenceWatch detects that the peer of a connection has gone silent. For a healthy connection, it takes one system call every
+// few seconds, and no goroutine.
 type silenceWatch struct {
 	read         func() (silence, error)
 	probeClient  func(isOn bool)
@@ -94,7 +96,7 @@ func (w silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
 	})
 }
 
-// awaitClient gives the peer another maxSilence when the client is back.
+// awaitClient waits until the client is no longer away. It then gives the peer another maxSilence to answer.
 func (w silenceWatch) awaitClient() {
 	if w.isClientAway() {
 		time.AfterFunc(recheck, w.awaitClient)

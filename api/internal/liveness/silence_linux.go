@@ -32,8 +32,9 @@ func silenceIn(info *unix.TCPInfo) silence {
 		return silence{}
 	}
 	if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
-		// The peer has room, but gets nothing. If packets are lost only towards it, its own retransmissions still arrive.
-		// Before Linux 6.15, so many retransmissions take 13 s. Before 5.4, the window is unknown.
+		// The peer's receive window is open, but our packets do not reach it. If packets are lost only in that direction, the
+		// peer's own retransmissions still arrive. Before Linux 6.15, maxRetransmits retransmissions take 13 s. Before 5.4, the
+		// kernel does not report the window.
 		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, isAckDue: true}
 	}
 	// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
@@ -44,8 +45,8 @@ func silenceIn(info *unix.TCPInfo) silence {
 	}
 }
 
-// limitBackoff makes the kernel probe a full window often. Older kernels double the pause up to two minutes, so they are
-// late to notice a peer that vanishes after it has read nothing for long.
+// limitBackoff makes the kernel send frequent probes while the peer's receive window is full. Older kernels double the pause
+// between probes up to two minutes. So they are slow to notice a peer that vanishes after it has read nothing for a long time.
 func limitBackoff(socket *net.TCPConn) (restore func()) {
 	var usual int
 	err := control(socket, func(fd int) (err error) {

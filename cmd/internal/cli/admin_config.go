@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// AdminOf returns the flags that reach the kcoord with these settings, for a command that has no such flags. The
-// credentials come from the environment.
+// AdminOf returns the AdminFlags that reach the kcoord which runs with the settings c. It is for commands that have no admin
+// flags of their own. The credentials come from the environment.
 func AdminOf(c config.Config) *AdminFlags {
 	return &AdminFlags{Admin: dialAddress(c.Admin), tlsFlags: tlsFromEnv(), serverSSL: c.AdminSSL}
 }
@@ -47,8 +47,8 @@ func dialAddress(listen string) string {
 	return listen
 }
 
-// trustOwnCertificate accepts only the certificate in the server's key store. That needs neither its authority nor one of
-// its host names. If this user cannot open the key store, the usual verification stays.
+// trustOwnCertificate accepts only the certificate in the server's key store. The client then needs neither the certificate's
+// authority nor a matching host name. If this user cannot open the key store, the usual verification applies.
 func trustOwnCertificate(c *tls.Config, server ssl.Settings) {
 	stores, err := ssl.Open(server)
 	if err != nil {

@@ -29,8 +29,8 @@ import (
 // DefaultAdmin is where commands expect the admin API, and where kcoord dev opens it.
 const DefaultAdmin = "127.0.0.1:9094"
 
-// AdminFlags are the flags of all commands that call the admin API of a running kcoord. A command with one output
-// format names it in the variable only_output.
+// AdminFlags are the flags of all commands that call the admin API of a running kcoord. A command that supports only one output
+// format sets the kong variable only_output to that format.
 type AdminFlags struct {
 	Admin  string `placeholder:"HOST:PORT" env:"KCOORD_ADMIN" default:"${admin}" help:"Address of kcoord's admin API. If it needs a token, put that into KCOORD_TOKEN. Default address: ${default}."`
 	Output string `short:"o" enum:"${only_output=table,wide,json,yaml}" default:"${only_output=table}" help:"Output format: ${only_output=table (as wide as the terminal), wide, json or yaml}."`

@@ -66,7 +66,8 @@ var flagsOfSettings = strings.NewReplacer(
 	"ssl.truststore.location", "--tls-ca", "ssl.keystore.location", "--tls-cert", "ssl.key.location", "--tls-key",
 	"ssl.truststore.password", "KCOORD_TLS_PASSWORD", "ssl.keystore.password", "KCOORD_TLS_PASSWORD", "ssl.key.password", "KCOORD_TLS_PASSWORD")
 
-// secretVariable returns a variable without the characters that $(cat FILE) keeps of a file from Windows.
+// secretVariable returns the value of an environment variable. It trims the byte order mark and the line ends that $(cat FILE)
+// keeps if the file comes from Windows.
 func secretVariable(name string) string {
 	return strings.Trim(os.Getenv(name), textfile.BOM+"\r\n")
 }
@@ -101,8 +102,8 @@ func (a *AdminFlags) credentials() (client.Credentials, error) {
 // Fingerprint returns the value of --tls-fingerprint for a certificate in DER.
 func Fingerprint(certificate []byte) string { return fmt.Sprintf("%x", sha256.Sum256(certificate)) }
 
-// trustFingerprint accepts one certificate without its authority and its host names. Any other gets the usual verification,
-// because a load balancer may lead to another node.
+// trustFingerprint accepts the certificate with this fingerprint without checking its authority or its host names. Any other
+// certificate gets the usual verification, because a load balancer may lead to another node.
 func trustFingerprint(c *tls.Config, value string) error {
 	fingerprint := strings.ToLower(strings.ReplaceAll(value, ":", "")) // openssl prints AB:CD
 	if sum, err := hex.DecodeString(fingerprint); err != nil || len(sum) != sha256.Size {

@@ -15,9 +15,9 @@ const (
 	smallPlan    = 8 << 10 // bytes
 )
 
-// Each makes one call for each item, and passes the outcomes to use in the order of the items. With many items, several
-// calls are in flight. After an error of call or use, Each starts no more calls, but still passes on the outcomes of those in
-// flight. It returns the first error. The step, such as "planning", is for the progress.
+// Each calls call for each item, and passes the outcomes to use in the order of the items. With many items, several calls are in
+// flight. After call or use has returned an error, Each starts no more calls, but still passes on the outcomes of those in
+// flight. It returns the first error. The progress display shows the argument step, such as "planning".
 func Each[Item, Result any](step string, items []Item, call func(Item) (Result, error), use func(Item, Result, error) error) error {
 	progress := NewProgress()
 	defer progress.Clear()
@@ -61,8 +61,8 @@ func each[Item, Result any](items []Item, width int, call func(Item) (Result, er
 	}
 }
 
-// eachPlan is like Each, but sends a large plan alone. That limits kcoord's memory, and a read-only API closes a connection
-// whose overlapping requests are large.
+// eachPlan is like Each, but a large plan is never in flight together with another one. That limits kcoord's memory. Also, a
+// read-only API closes a connection that has several large requests in flight.
 func eachPlan[Plan proto.Message, Result any](plans []Plan, call func(Plan) (Result, error), use func(Plan, Result, error) error) error {
 	for width := widthFor(len(plans)); len(plans) > 0; {
 		n := slices.IndexFunc(plans, func(plan Plan) bool { return proto.Size(plan) > smallPlan })

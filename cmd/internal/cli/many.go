@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// NewCommand returns the mark for the calls of a command that changes some groups.
+// NewCommand returns a new random id for a command that changes several groups, together with their number. All calls of the
+// command carry it.
 func NewCommand(groups int) *adminpb.Command {
 	return &adminpb.Command{Id: 1 + rand.Int64N(math.MaxInt64), Groups: int32(groups)}
 }
@@ -63,8 +64,8 @@ func ChangeEach[Item groupRequest](ctx context.Context, step string, items []Ite
 	})
 }
 
-// JoinMany is like JoinErrors, for one error of each group. If they are many, it counts them, and shows only the first one.
-// The summary is a text like "cannot be deleted".
+// JoinMany is like JoinErrors, for a list with one error per group. If there are many errors, it shows their number and only the
+// first one. The summary is a text like "cannot be deleted".
 func JoinMany(errs []error, summary string) error {
 	const mostJoined = 3
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })

@@ -21,8 +21,8 @@ const (
 	maxDeletedGroups  = 1000 // among the candidates
 )
 
-// unknownGroup matches the messages about a group that may not exist, up to its quoted id. Many come from the server,
-// which may run another release, and have no other mark than their text.
+// unknownGroup matches the messages about a group that may not exist, up to its quoted id. Many of these messages come from the
+// server, which may run another release, so only their text identifies them.
 var unknownGroup = regexp.MustCompile(`(?:there is no group|no group (?:of kcoord )?matches|the broker owns group|the history of group|kcoord does not have) ("(?:[^"\\]|\\.)*")(?: to copy| whose offsets could be shifted)?`)
 
 // SuggestGroups adds a similar name to each unknown group in the error of a command. The exit code stays the same.
@@ -71,7 +71,7 @@ func (a *AdminFlags) groupHint(ctx context.Context, id string) string {
 	return suggest.Hint(id, slices.Values(known))
 }
 
-// SuggestTopics warns of each wanted topic that a group lacks, if the group has offsets for a similar one.
+// SuggestTopics warns if a group has no offsets for a wanted topic, but has offsets for a topic with a similar name.
 func (a API) SuggestTopics(ctx context.Context, group string, wanted []*adminpb.TopicPartitions) {
 	if len(wanted) == 0 {
 		return

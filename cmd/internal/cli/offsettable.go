@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// OffsetTable returns a table with the columns of kafka-consumer-groups. Without consumers it has no column for them,
-// without lag none for its time, and without lost records none for those.
+// OffsetTable returns a table with the columns of kafka-consumer-groups. The columns CONSUMER-ID, LAG-TIME and LOST appear only
+// if some row has a value for them.
 func (a *AdminFlags) OffsetTable(offsets []*adminpb.PartitionOffset, consumers map[string]string) *table.Table {
 	header := []string{"TOPIC", ">PARTITION", ">CURRENT-OFFSET", ">LOG-END-OFFSET", ">LAG"}
 	wide := a.Output == "wide"
@@ -65,7 +65,7 @@ func HasLagTime[T interface{ GetLagSeconds() float64 }](row T) bool { return row
 // HasLost reports whether a group or partition needs the column LOST.
 func HasLost[T interface{ GetLostRecords() int64 }](row T) bool { return row.GetLostRecords() > 0 }
 
-// lostNote explains the column LOST.
+// lostNote explains the column LOST to the user.
 const lostNote = "LOST counts the records that the broker deleted before the group committed them."
 
 // PrintLagNotes explains the values of OffsetTable that do not follow from the offsets, and why some are missing.

@@ -17,13 +17,14 @@ type OwnerFlag struct {
 	Owner string `enum:"all,kcoord,broker" default:"all" help:"List only the entries with this owner: kcoord or broker."`
 }
 
-// WantsKcoord reports whether kcoord's names are to be listed.
+// WantsKcoord reports whether the list is to include kcoord's groups or transactional ids.
 func (f OwnerFlag) WantsKcoord() bool { return f.Owner != admin.OwnerBroker }
 
-// WantsBroker reports whether the broker's names are to be listed.
+// WantsBroker reports whether the list is to include the broker's groups or transactional ids.
 func (f OwnerFlag) WantsBroker() bool { return f.Owner != admin.OwnerKcoord }
 
-// WarnOfBroker explains why a listing may lack names of the broker. If only these were wanted, that is an error.
+// WarnOfBroker warns that the list of the broker's groups or transactional ids may be incomplete. If the user asked only for the
+// broker's, it returns an error instead.
 func (f OwnerFlag) WarnOfBroker(nouns, reason string) error {
 	if reason == "" {
 		return nil
@@ -35,12 +36,13 @@ func (f OwnerFlag) WarnOfBroker(nouns, reason string) error {
 	return err
 }
 
-// IsHidden reports whether a list lacks only the transactional ids that kcoord's account may not describe.
+// IsHidden reports whether a list is incomplete only because kcoord's account may not describe some transactional ids.
 func IsHidden(reason string) bool {
 	return strings.Contains(reason, kerr.TransactionalIDAuthorizationFailed.Message)
 }
 
-// FormatOwner formats an owner and the target of a running move. Releases that report no owner own everything.
+// FormatOwner formats the owner of a group or transactional id, or its future owner while it is moving. An empty owner means
+// kcoord, because a release that reports no owner coordinates everything itself.
 func FormatOwner(owner, movingTo string) string {
 	if movingTo != "" {
 		return "moving to " + movingTo

@@ -94,8 +94,8 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	return applyChecked(ctx, a, f, plan)
 }
 
-// Check calls CheckOffsets. A read-only API refuses large plans. Check lets such a plan pass, because ApplyOffsets makes the same
-// checks. If warns is set, the response then has a warning.
+// Check calls CheckOffsets. If a read-only API refuses the plan as too large, Check lets the plan pass, because ApplyOffsets
+// makes the same checks. In that case it adds a warning to the response if warns is set.
 func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns bool) (*adminpb.CheckOffsetsResponse, error) {
 	if proto.Size(req) > admin.MaxMessage {
 		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
@@ -153,9 +153,9 @@ func describePlans(plans []*adminpb.OffsetsPlan) string {
 
 var errNotSent = errors.New("the command was interrupted: before you repeat --shift-by, leave out any groups that have changed")
 
-// ApplyPlans applies plans until one fails. Each plan is atomic, but groups cannot change together. With hundreds of plans,
-// later ones may be in flight by then. Each of these gets a warning with its outcome. After an interrupt, ApplyPlans waits
-// for the plans in flight, because kcoord applies them anyway.
+// ApplyPlans applies plans until one fails. Each plan is atomic, but the plans together are not. With hundreds of plans, later
+// ones may already be in flight when one fails. Each of those gets a warning with its outcome. After an interrupt, ApplyPlans
+// waits for the plans in flight, because kcoord applies them anyway.
 func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, report func(string) error) error {
 	return a.StreamAPI(ctx, func(ctx context.Context, api API) error {
 		defer warnAtInterrupt(ctx, "waiting for the plans in flight: a second interrupt leaves their outcomes unknown")()
@@ -230,7 +230,7 @@ func describeApplied(plan *adminpb.OffsetsPlan) string {
 	return text
 }
 
-// Apply applies a plan, and warns if the mirror has not followed.
+// Apply applies a plan. It warns if kcoord has not copied the new offsets to the broker.
 func (a API) Apply(ctx context.Context, plan *adminpb.OffsetsPlan) error {
 	mirrorProblem, err := a.apply(ctx, plan)
 	WarnOfMirror(plan.GetGroup(), mirrorProblem)

@@ -54,7 +54,7 @@ func NewQuorumOf(m *datafolder.Membership) *NewQuorum {
 	return &NewQuorum{m.ClusterID, m.NodeID, datafolder.FormatUUID(m.DirectoryID)}
 }
 
-// AfterStart says what follows the first start with a restored folder.
+// AfterStart tells the operator what to do after the first start with a restored folder.
 const AfterStart = "Then restart transactional producers that are still running, and run kcoord txns in-doubt.\n" +
 	"Consumers may keep running. They continue from the broker's offsets if those are newer.\n"
 

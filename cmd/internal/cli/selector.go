@@ -41,7 +41,7 @@ func NewSelector(patterns []string) (*Selector, error) {
 	return s, nil
 }
 
-// ListPattern returns the pattern for a listing that has at least the selected names.
+// ListPattern returns one pattern for a list request. It matches all selected names, and may match more.
 func (s *Selector) ListPattern() string {
 	union := "(?:" + strings.Join(s.patterns, ")|(?:") + ")"
 	// \Q without \E would also quote the patterns after it.
@@ -51,7 +51,8 @@ func (s *Selector) ListPattern() string {
 	return union
 }
 
-// allNames matches the patterns that select all names. They have no typo, even if there is no name.
+// allNames matches the patterns that select everything, such as .*. Such a pattern is not a typo, even if there is nothing to
+// select.
 var allNames = regexp.MustCompile(`^\^?\.[*+]\$?$`)
 
 // Select returns the selected names. It fails if a pattern matches none, because that is probably a typo.

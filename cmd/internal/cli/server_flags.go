@@ -36,7 +36,7 @@ func (f *ServerFlags) LoadForStart(more ...config.Setting) (config.Config, error
 	return f.load(config.Sources{MustStart: true}, more)
 }
 
-// LoadForWatch is Load for kcoord watch. The file with the account may be empty.
+// LoadForWatch is Load for kcoord watch. The argument commandConfig is the path of the file with the account, and may be empty.
 func (f *ServerFlags) LoadForWatch(commandConfig string, more ...config.Setting) (config.Config, error) {
 	defaults := []config.Setting{{Key: "admin", Value: DefaultAdmin}}
 	return f.load(config.Sources{Defaults: defaults, CommandConfig: commandConfig, WatchesOnly: true}, more)

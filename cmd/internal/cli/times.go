@@ -14,8 +14,8 @@ import (
 // clockSkew is how far the clock of this machine may be behind the clock from which a time was copied.
 const clockSkew = 5 * time.Second
 
-// ParseTime parses the value of a flag that takes a time. Only --until may be in the future: elsewhere that is usually a
-// local time without its zone.
+// ParseTime parses the value of a flag that takes a time. Only --until may be in the future. In other flags, a future time is
+// usually a local time that was typed without its zone.
 func ParseTime(flag, value string, now time.Time) (time.Time, error) {
 	at, err := timearg.Parse(value, now)
 	switch {
@@ -34,8 +34,8 @@ func ParsePast(flag, value string, now time.Time) (millis int64, _ error) {
 	return max(at.UnixMilli(), 1), err
 }
 
-// EarlierNow returns the time of this machine, or that of kcoord if it is earlier. A duration that counts back from it skips no
-// record as long as one of the two clocks is right.
+// EarlierNow returns the current time of this machine, or that of kcoord if it is earlier. If a reset counts back a duration from
+// this time, it skips no record as long as one of the two clocks is right.
 func (a API) EarlierNow(ctx context.Context) (time.Time, error) {
 	now := time.Now()
 	node, err := Call(ctx, a.DescribeNode, &adminpb.DescribeNodeRequest{})
@@ -59,8 +59,8 @@ func (a API) ParseRecordTime(ctx context.Context, flag, value string) (time.Time
 	return at, err
 }
 
-// DescribeTime shows how a typed time was understood, such as "2026-09-01T12:00:00.000Z (14:00 CEST, 2h05m ago)".
-// The zone is that of now.
+// DescribeTime shows how a typed time was understood, such as "2026-09-01T12:00:00.000Z (14:00 CEST, 2h05m ago)". The local time
+// is in the zone of the argument now.
 func DescribeTime(millis int64, now time.Time) string {
 	at := time.UnixMilli(millis).In(now.Location())
 	var remarks []string

@@ -10,13 +10,13 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Unassigned explains the unread records in those partitions of a topic that no member has.
+// Unassigned explains the unread records in those partitions of a topic that are assigned to no member.
 type Unassigned struct {
 	Text    string
 	Command string // deletes the topic's offsets; empty if the group would refuse that
 }
 
-// UnassignedOf returns an explanation for each such topic of a group.
+// UnassignedOf returns an explanation for each topic of a group that has unread records in unassigned partitions.
 func UnassignedOf(g *adminpb.DescribedGroup) (all []Unassigned) {
 	byTopic := map[string][]*adminpb.PartitionOffset{}
 	for _, o := range slices.Concat(g.GetOffsets(), g.GetUncommitted()) {

@@ -28,8 +28,8 @@ func LoadAdmin(sources Sources) (Config, error) {
 	return c, nil
 }
 
-// warnOfAdminVariable warns if KCOORD_ADMIN overrides another address in a file. Operators export that variable for the
-// commands, and may not expect it to move a server, or to win over --config.
+// warnOfAdminVariable warns if KCOORD_ADMIN overrides a different address in a file. Operators export that variable for the
+// commands. They may not expect it to change the address on which a server listens, or to win over --config.
 func warnOfAdminVariable(all []Setting) []string {
 	set := slices.DeleteFunc(slices.Clone(all), func(s Setting) bool { return s.Key != "admin" })
 	if len(set) < 2 {

@@ -18,9 +18,11 @@ type limit struct {
 	exceeds func(a, b string) bool
 	// direction is "higher" or "lower" if kcoord takes a broker's more generous value. Otherwise it is empty.
 	direction string
-	// unknown is the value until a broker has answered. It is empty if the default cannot harm a client meanwhile.
+	// unknown is the value that kcoord uses until a broker has answered. It is empty if the default cannot harm a client
+	// meanwhile.
 	unknown string
-	// whileUnknown is set for a retention time, and says what the value unknown means. It applies unless all brokers show theirs.
+	// whileUnknown is set only for a retention time. It describes the effect of the value in the field unknown, which stays in
+	// use until all brokers have shown their own value.
 	whileUnknown string
 }
 
@@ -32,7 +34,7 @@ func lower(unknown string) limit {
 	return limit{direction: "lower", unknown: unknown, exceeds: func(a, b string) bool { return numberOrZero(a) < numberOrZero(b) }}
 }
 
-// highest is the most that a broker can have in a setting of Kafka's type int.
+// highest is the largest value of a broker's setting of Kafka's type int.
 const highest = "2147483647"
 
 func retention(whileUnknown string) limit {
@@ -59,7 +61,7 @@ func allowing(things func(value string) []string) limit {
 	}}
 }
 
-// only returns a function that finds a word in a list.
+// only returns a function that splits a comma-separated list, and keeps only the items that equal word.
 func only(word string) func(list string) []string {
 	return func(list string) []string {
 		return slices.DeleteFunc(split(strings.ToLower(list), ","), func(item string) bool { return item != word })
@@ -133,8 +135,8 @@ func SharedKeys() (names []string) {
 	return names
 }
 
-// Follow returns c with the brokers' values for those limits that are not set, if these values are more generous. It
-// replaces the values of an earlier call.
+// Follow returns a copy of c in which each limit that is not set takes the brokers' value, if that is more generous. It replaces
+// the values that an earlier call has taken.
 func (c Config) Follow(b Brokers) Config {
 	c.Group.MaxBatchBytes, c.BrokerMaxIdle = b.groupBatchBytes(), b.lowestMaxIdle()
 	for i := range table {
@@ -175,8 +177,8 @@ func (c Config) following(k *Key, b Brokers) Setting {
 	return s
 }
 
-// IsUnknownRetention reports whether a key is a retention time that is not set, and that a broker has not shown. kcoord then
-// assumes the longest one that a broker can have.
+// IsUnknownRetention reports whether a key is a retention time that is not set in kcoord, and whose value at some broker is
+// unknown. kcoord then assumes the longest time that a broker can have.
 func (c Config) IsUnknownRetention(name string, b Brokers) bool {
 	k := byName[name]
 	if _, isSet := c.settings[name]; isSet || k.limit.whileUnknown == "" {

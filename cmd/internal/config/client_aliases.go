@@ -10,7 +10,8 @@ import (
 type clientAlias struct {
 	name string
 	key  string // the key of a Java client that it sets
-	// rivals are other forms of key. The alias is ignored if key or a rival is set, as in a file for both kinds of clients.
+	// rivals are other keys that set the same thing as key. The alias is ignored if key or a rival is set, as in a file that
+	// serves both Java and librdkafka.
 	rivals []string
 	// options turns a value into options of a JAAS entry, if key is jaasKey.
 	options func(value string) string
@@ -39,8 +40,8 @@ var clientAliases = []clientAlias{
 	{name: "https.ca.pem", key: jaasKey, options: func(pem string) string { return jaasOption("ssl.truststore.certificates", pem) }},
 }
 
-// meaningOf returns the meaning of a key in a client's file. Its field key is empty if the account has no such setting.
-// kcoord's own names, with their prefix, are aliases too.
+// meaningOf maps a key in a client's file to the setting of kcoord's account. The result's field key is empty if the account has
+// no such setting. meaningOf also accepts kcoord's own keys with the prefix "upstream.".
 func meaningOf(name string) clientAlias {
 	if i := slices.IndexFunc(clientAliases, func(a clientAlias) bool { return a.name == name }); i >= 0 {
 		return clientAliases[i]

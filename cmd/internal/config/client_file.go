@@ -54,8 +54,8 @@ func accountKeysIn(settings []Setting) map[string]bool {
 	return isSet
 }
 
-// readClientFile reads a file. Like Kafka's tools, it does not check the keys that the security protocol does not use.
-// The file's aliases and addresses are only defaults for the keys that are set elsewhere.
+// readClientFile reads the properties file of a Kafka client. Like Kafka's tools, it does not check the keys that the security
+// protocol does not use. The file's librdkafka keys and broker addresses apply only if the same setting is not in isSetElsewhere.
 func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, err error) {
 	f = clientFile{name: name, isSet: maps.Clone(isSetElsewhere), account: Upstream{Protocol: Plaintext}}
 	f.entries, err = textReader{}.readProperties(name, os.Environ(), func(key string) bool { return meaningOf(key).key != "" })
@@ -88,7 +88,8 @@ func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, 
 	return f, nil
 }
 
-// readingOrder puts those keys first that decide which others are used. An alias follows an empty value of its key.
+// readingOrder ranks the keys of a client's file. The security protocol and the SASL mechanism come first, because they decide
+// which other keys are used. Aliases come last, so that an empty value of Java's key cannot overwrite them.
 func readingOrder(s Setting) int {
 	switch meaningOf(s.Key).key {
 	case protocolKey:
@@ -119,7 +120,8 @@ func (f *clientFile) whyUnused(a clientAlias, s Setting) string {
 	case strings.HasPrefix(a.key, "sasl.kerberos.") && !strings.EqualFold(cmp.Or(f.account.SASL.Mechanism, "GSSAPI"), "GSSAPI"):
 		return "only for GSSAPI"
 	case a.name == authorityAlias && s.Value != "":
-		// A template may name the system's authorities of another machine, so a missing file is no error.
+		// A file that was made from a template may name the system's CA file of another machine. So it is not an error if that
+		// file is missing.
 		if _, err := os.Stat(strings.TrimSpace(s.Value)); errors.Is(err, os.ErrNotExist) {
 			return "there is no such file, so kcoord trusts the system's authorities: correct the path"
 		}
@@ -156,7 +158,7 @@ func (f *clientFile) use(a clientAlias, s Setting) error {
 // plausibleKey matches keys, but no line of a PEM text.
 var plausibleKey = regexp.MustCompile(`^([a-z_]+|[A-Z_]+|.*\..*)$`)
 
-// nameUnknown names an unknown key. It names only the line if the key may be a part of a secret.
+// nameUnknown describes an unknown key for a message. If the key may be a part of a secret, it gives only the line number.
 func (f *clientFile) nameUnknown(s Setting) string {
 	if f.followsEmptySecret(s) || s.isFragment() || !plausibleKey.MatchString(s.Key) {
 		return "the one in " + s.Source[strings.LastIndex(s.Source, "line "):]

@@ -130,13 +130,13 @@ type Sources struct {
 	YAML       string    // path of a YAML file, or ""
 	Properties string    // path of a properties file, or ""
 	Defaults   []Setting // settings that replace the defaults of some keys; their Source is ""
-	// CommandConfig is the path of a Kafka client's properties file, or "". It sets the account, and only flags override it.
-	// Its addresses and librdkafka's keys yield to all other sources.
+	// CommandConfig is the path of a Kafka client's properties file, or "". The file sets kcoord's account, and only flags
+	// override it. The exceptions are its broker addresses and librdkafka's keys, which every other source overrides.
 	CommandConfig string
 	// WatchesOnly means that kcoord has no clients. The settings of their listeners then have no effect.
 	WatchesOnly bool
-	// MustStart turns two errors in files into a warning, because a broker stays down with its sidecar. A value that is not
-	// UTF-8 is then read as Latin-1, and a value in YAML may begin with * although it has no quotes.
+	// MustStart turns two errors in files into warnings, because a broker stays down while its sidecar cannot start. A value that
+	// is not UTF-8 is then read as Latin-1, and a value in YAML may begin with * although it has no quotes.
 	MustStart bool
 }
 

@@ -97,8 +97,8 @@ var assignorNames = map[string]string{
 	"range": "range", "org.apache.kafka.coordinator.group.assignor.RangeAssignor": "range",
 }
 
-// parseAssignors returns the assignors of a list that kcoord has, and the other entries. If it has none of them, the
-// result is the default.
+// parseAssignors splits a list of assignors into those that kcoord implements and the unknown ones. If kcoord implements none of
+// them, the first result is the default list.
 func parseAssignors(list string) (assignors, unknown []string) {
 	for _, entry := range split(list, ",") {
 		if name, ok := assignorNames[entry]; !ok {

@@ -7,15 +7,16 @@ import (
 	"strings"
 )
 
-// These values are valid, and releases have accepted them. So they get warnings, not errors.
+// These patterns match values that are probably mistakes. The values are valid, and earlier releases have accepted them, so they
+// cause warnings and not errors.
 var (
 	// Names such as $ConnectionString and Outer$Inner are meant as they are written.
 	shellVariable = regexp.MustCompile(`\$[A-Z_][A-Z0-9_]+\b|\$[({]|%[A-Z_]{3,}%|\{\{`)
-	// A password may contain anything, so only a whole value counts.
+	// A password may contain any characters, so it counts as a variable only if the whole value looks like one.
 	secretVariable = regexp.MustCompile(`(^|")\$\{?[A-Z_][A-Z0-9_]+\}?("|$)`)
 	wildcardHost   = regexp.MustCompile(`\*[:.]`)
 
-	// escapesAndClasses matches the parts of a regular expression in which commas, spaces and stars are no slips.
+	// escapesAndClasses matches the parts of a regular expression in which commas, spaces and stars are certainly intended.
 	escapesAndClasses = regexp.MustCompile(`\\Q.*?(\\E|$)|\\[pPx]\{[^}]*\}|\\.|\[\^?\]?(\[:\w+:\]|\\.|[^\]])*\]|\{\d+(,\d*)?\}`)
 	patternDoubts     = []struct {
 		slip *regexp.Regexp

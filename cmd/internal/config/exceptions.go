@@ -25,7 +25,8 @@ var (
 	patternSigns = regexp.MustCompile(`(\.|\]|\\[dw])[*+{]|\(.*[|[\\].*\)`)
 )
 
-// splitExceptions cuts after each policy first, so that a bracket in one name cannot hide the next entry.
+// splitExceptions splits a list into its NAME=POLICY entries. It cuts after each policy first, so that an open bracket in one
+// name cannot swallow the next entry.
 func splitExceptions(list string) (entries []string) {
 	for line := range strings.SplitSeq(endOfException.ReplaceAllString(list, "=$1\n"), "\n") {
 		entries = append(entries, splitPatterns(line)...)
@@ -57,8 +58,8 @@ func parseExceptions(list string) (exceptions []exception, err error) {
 	return exceptions, nil
 }
 
-// groupPattern returns nil for a plain name. Ids such as a.b and a+b are valid regular expressions too, but they must
-// not exempt other groups.
+// groupPattern compiles a name that is clearly a regular expression, and returns nil for a plain group id. Ids such as a.b and
+// a+b are valid regular expressions too, but they count as plain, so that they do not exempt other groups.
 func groupPattern(name string) *regexp.Regexp {
 	if !patternSigns.MatchString(name) {
 		return nil

@@ -1,6 +1,6 @@
 package config
 
-// FeaturesScope is the setting features.scope. The argument of its methods is upgrade.Finalized.PrefersCluster.
+// FeaturesScope is the setting features.scope. Pass upgrade.Finalized.PrefersCluster to its methods.
 type FeaturesScope string
 
 const (
@@ -9,12 +9,14 @@ const (
 	scopeKcoord  FeaturesScope = "kcoord"
 )
 
-// MeansCluster reports whether kafka-features reaches the cluster.
+// MeansCluster reports whether the tool kafka-features, when it connects through kcoord, shows and changes the features of the
+// Kafka cluster.
 func (s FeaturesScope) MeansCluster(prefersCluster bool) bool {
 	return s == scopeCluster || s != scopeKcoord && prefersCluster
 }
 
-// Warning returns "" if kafka-features reaches the cluster.
+// Warning returns a warning if kafka-features shows and changes only kcoord's own features, and not the cluster's. Otherwise it
+// returns "".
 func (s FeaturesScope) Warning(prefersCluster bool) string {
 	if s.MeansCluster(prefersCluster) {
 		return ""

@@ -84,7 +84,7 @@ func (k *Key) apply(c *Config, s Setting) error {
 	return err
 }
 
-// canonical returns a valid value in its plain form. Otherwise a reader of YAML would take 020 for 16.
+// canonical returns a valid value in its plain form, such as 20 for 020. A YAML reader would take 020 for the octal number 16.
 func (k *Key) canonical(value string) string {
 	value = strings.TrimSpace(value)
 	if !k.Literal {
@@ -252,7 +252,7 @@ func text(name, allowed string, field func(*Config) *string, doc string) Key {
 	}}
 }
 
-// textList returns a key for a list that its user splits.
+// textList returns a key for a list that is stored as one string. The code that uses the value splits it.
 func textList(name string, field func(*Config) *string, doc string) Key {
 	k := text(name, "a comma-separated list, or empty", field, doc)
 	k.form = plainList

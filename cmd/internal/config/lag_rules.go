@@ -63,7 +63,8 @@ func addLagRule(rules *lag.Rules, entry string) error {
 	return nil
 }
 
-// cutRule cuts at the last =, because a pattern may contain this character. Without one, the pattern is empty.
+// cutRule splits an entry PATTERN=VALUE at its last =, because a pattern may contain this character. If the entry has no =, the
+// pattern is empty.
 func cutRule(entry string) (pattern, value string) {
 	at := strings.LastIndexByte(entry, '=')
 	return strings.TrimSpace(entry[:max(at, 0)]), strings.TrimSpace(entry[at+1:])

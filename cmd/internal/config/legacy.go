@@ -67,7 +67,8 @@ func parseLegacyGroups(c *Config, s string) error {
 	return nil
 }
 
-// unescapeGroup reverses membercheck.Escape. So an entry from kcoord's advice is an exact name, which wins over patterns.
+// unescapeGroup reverses membercheck.Escape. An entry that was copied from kcoord's advice thus counts as an exact group id,
+// which wins over patterns.
 func unescapeGroup(name string) (id string, isEscaped bool) {
 	if topicregex.Check(name) != nil { // package regexp would compile far larger patterns
 		return "", false

@@ -30,7 +30,8 @@ const listenerPrefix = "listener.name."
 
 var listenerName = regexp.MustCompile(`^[\w-]+$`)
 
-// nameInKey returns a listener's name as it appears in keys. Environment variables cannot distinguish the separators.
+// nameInKey returns a listener's name as it appears in keys. It treats all separators alike, because environment variables cannot
+// distinguish them.
 func nameInKey(name string) string {
 	return strings.ToLower(strings.NewReplacer(".", "_", "-", "_").Replace(name))
 }
@@ -239,8 +240,8 @@ func (l Listener) checkSecurity() error {
 	return nil
 }
 
-// warnOfIgnoredListeners warns if a properties file seems to be written for kcoord, because it names the upstream.
-// Its author may expect TLS on a port that has none.
+// warnOfIgnoredListeners warns that kcoord ignores the key listeners in a properties file. It does so only if the file also sets
+// upstream.bootstrap.servers, and so seems to be written for kcoord. Its author may expect TLS on a port that has none.
 func (c *Config) warnOfIgnoredListeners() {
 	if !c.WatchesOnly && c.listeners == nil && c.settings["upstream.bootstrap.servers"].properties && slices.Contains(c.Ignored, "listeners") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("the settings listeners and ssl.* in a properties file are the broker's, so kcoord listens on %s://%s: "+

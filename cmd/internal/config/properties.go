@@ -90,12 +90,13 @@ func (r textReader) readProperties(file string, environ []string, isUsed func(ke
 	return all, nil
 }
 
-// Reference returns the value with which a setting in YAML follows a key of the properties file.
+// Reference returns the placeholder with which a setting in YAML takes its value from a key of the properties file.
 func Reference(key string) string { return "${properties:" + key + "}" }
 
 var reference = regexp.MustCompile(`^\$\{properties:([\w.-]+)\}$`)
 
-// referencedKeys returns the keys that a setting follows. As in Kafka, a listener's key falls back to the general one.
+// referencedKeys returns the keys of the properties file from which a setting takes its value. As in Kafka, a listener's key
+// falls back to the general one.
 func referencedKeys(s Setting) []string {
 	if m := reference.FindStringSubmatch(s.Value); m != nil {
 		return []string{m[1], prefixOfListener.ReplaceAllString(m[1], "")}

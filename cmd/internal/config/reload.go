@@ -72,8 +72,8 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	return running, changes
 }
 
-// hasSameUsers reports whether the account logs in as before on all listeners. Otherwise its secrets belong to another user, and
-// must wait for the restart too: open connections keep their user, and a new password does not fit the old name.
+// hasSameUsers reports whether kcoord's account keeps its user name on all listeners in next. If a user changes, its new secrets
+// must also wait for the restart: open connections keep their user, and a new password does not fit the old name.
 func (c Config) hasSameUsers(next Config) bool {
 	return c.Account.SASL.IsSameUser(next.Account.SASL) && slices.EqualFunc(c.Listeners, next.Listeners, func(a, b Listener) bool {
 		return a.Name == b.Name && a.Upstream.SASL.IsSameUser(b.Upstream.SASL)
@@ -109,7 +109,8 @@ type Explanation struct {
 	Unsupported                 bool   // kcoord checks the value but does not use it yet
 	Kafka                       bool   // Kafka has the same key
 	Literal                     bool   // the value is a number, or true or false
-	// Follows is "higher" or "lower" if the key is not set, and kcoord serve takes such a value from a broker.
+	// Follows is "higher" or "lower" if the key is not set, and kcoord serve adopts a broker's value that is higher or lower than
+	// the default.
 	Follows string
 }
 

@@ -42,8 +42,8 @@ type Upstream struct {
 	// BrokerUser must own the sockets at BrokerAddresses. It is empty without sidecar.broker.user.
 	BrokerUser      string
 	BrokerAddresses []string
-	// Shared is the listener whose port the broker has until it moves to Servers. It is nil without sidecar.takes.port, and has no
-	// Upstream.
+	// Shared is the listener of kcoord whose port the broker uses until the broker moves to Servers. It is nil without
+	// sidecar.takes.port. Its own field Upstream is not set.
 	Shared *Listener
 }
 

@@ -12,15 +12,15 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// A sidecar on its broker's port ends the clients' TLS, and hides their addresses. So the broker's settings for both have an effect
-// only through kcoord.
+// A sidecar that has taken its broker's port terminates the clients' TLS, and hides their addresses from the broker. So the
+// broker's settings for TLS and for client addresses take effect only if kcoord applies them.
 
 const clientAuthKey, perIPKey, overridesKey = "ssl.client.auth", "max.connections.per.ip", "max.connections.per.ip.overrides"
 
 // clientAuths is sorted by strictness.
 var clientAuths = []string{ssl.ClientAuthNone, ssl.ClientAuthRequested, ssl.ClientAuthRequired}
 
-// CheckClientAuth fails if the settings of a broker ask the clients of its listener name for more than l does.
+// CheckClientAuth fails if the broker's listener with this name has a stricter ssl.client.auth than l.
 func (l Listener) CheckClientAuth(name string, broker map[string]string) error {
 	auth := broker[listenerPrefix+strings.ToLower(name)+"."+clientAuthKey]
 	if l.Protocol == SSL { // KIP-684
@@ -33,7 +33,8 @@ func (l Listener) CheckClientAuth(name string, broker map[string]string) error {
 	return nil
 }
 
-// CheckLoopbackLimit fails if the settings of a moved broker count all clients of l as one host.
+// CheckLoopbackLimit fails if a broker that has moved to loopback limits the connections per address, and has no override for
+// loopback. All clients of l come from that address, so they would share one limit.
 func (l Listener) CheckLoopbackLimit(broker map[string]string) error {
 	limit := strings.TrimSpace(broker[perIPKey])
 	loopback, _ := parseAddress(l.Upstream.Servers[0]) // it was checked before
@@ -73,7 +74,8 @@ func (c Config) ReadBrokersFile() (f BrokersFile, err error) {
 	return f, err
 }
 
-// followedTLS returns the listeners' settings ssl.* that follow the properties file, with their references as values.
+// followedTLS returns the listeners' ssl.* settings that take their values from the properties file. Each returned value is the
+// unresolved reference.
 func (c Config) followedTLS() (all []Setting) {
 	for key, s := range c.settings {
 		if k, _ := findKey(key); strings.HasPrefix(k.Name, "ssl.") && reference.MatchString(s.written) {
@@ -84,7 +86,7 @@ func (c Config) followedTLS() (all []Setting) {
 	return all
 }
 
-// FollowTLS returns c with the values that a file has for those settings.
+// FollowTLS returns a copy of c in which the ssl.* settings that refer to the properties file have the current values from f.
 func (c Config) FollowTLS(f BrokersFile) (Config, error) {
 	merged, followed := maps.Clone(c.settings), c.followedTLS()
 	followReferences(followed, f.settings)

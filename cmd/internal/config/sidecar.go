@@ -46,7 +46,8 @@ func (c *Config) resolveSidecar() error {
 	return nil
 }
 
-// describeOwnBroker copies the settings sidecar.* to each Upstream, so that all who connect with one follow them.
+// describeOwnBroker copies the settings sidecar.* to each Upstream, so that they apply to every connection that is made with an
+// Upstream.
 func (c *Config) describeOwnBroker() {
 	addresses, upstreams := slices.Clone(c.Upstreams), []*Upstream{&c.Account}
 	for i := range c.Listeners {

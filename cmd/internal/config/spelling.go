@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Spelling maps the keys of the account, as packages ssl, login and upstream name them, to the keys that the user has
-// written, or would have to add. A nil Spelling changes nothing.
+// Spelling lets error messages use the user's own keys. It maps each key of the account, as packages ssl, login and upstream name
+// it, to the key that the user has written or would have to add. A nil Spelling changes nothing.
 type Spelling map[string]string
 
 // keyOrPath matches a whole word, so that a key within a longer key or a path stays as it is. A TLS option of a JAAS entry
@@ -35,7 +35,8 @@ type spelledError struct {
 func (e spelledError) Error() string { return e.text }
 func (e spelledError) Unwrap() error { return e.cause }
 
-// spellKeys sets the spelling of an account from the settings in effect. A missing key belongs next to the security protocol.
+// spellKeys sets the account's Spelling from the settings in effect. A key that is not set is spelled for the source that sets
+// the security protocol, because the user would add it there.
 func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 	protocol, hasProtocol := settings[accountPrefix+protocolKey]
 	isInFile := protocol.clientKey != ""

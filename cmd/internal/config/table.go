@@ -38,8 +38,9 @@ var reloadable = []string{
 	"transaction.max.timeout.ms", "transactional.id.expiration.ms",
 }
 
-// limits says which values of Kafka's settings are more generous: see brokers.go. Kafka's other settings, such as
-// intervals, have no such direction. Neither have the limits of connections, because a broker counts all clients as one.
+// limits says, for each of Kafka's limits, which of two values is more generous: see brokers.go. It omits Kafka's other settings,
+// such as intervals, for which no value is more generous. It also omits the connection limits, because a broker sees all clients
+// as one.
 var limits = map[string]limit{
 	"transaction.max.timeout.ms":     higher(highest),
 	"transactional.id.expiration.ms": retention("Transactional ids expire only after 24 days"),

@@ -33,7 +33,7 @@ func (r textReader) readText(file string) (string, error) {
 	return text, nil
 }
 
-// checkUTF8 fails for a value from a file in a code page, because the file does not say which code page it has.
+// checkUTF8 fails for a value that is not UTF-8. kcoord cannot convert it, because the file does not say which code page it uses.
 func (r textReader) checkUTF8(value, where string) error {
 	if !r.isLenient && strings.Contains(value, textfile.Invalid) {
 		return fmt.Errorf("%s %w", where, errNotUTF8)

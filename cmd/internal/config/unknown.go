@@ -48,9 +48,11 @@ type otherKeys struct {
 	warnings []string
 }
 
-// remove returns the settings that kcoord reads. It ignores unknown keys in the places that kcoord shares with others:
-// the environment, and the broker's file. Elsewhere they are errors. A properties file is kcoord's own if it has a key
-// that only kcoord knows. If the broker uses that file too, only keys that resemble kcoord's are errors.
+// remove filters out the keys that are not kcoord's, and returns the remaining settings. It ignores unknown keys in the places
+// that kcoord shares with others: the environment, and the broker's properties file. Elsewhere, unknown keys are errors.
+//
+// A properties file counts as kcoord's own if it has a key that only kcoord knows. If the broker uses that file too, only unknown
+// keys that resemble kcoord's are errors.
 func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 	hasBrokerKeys := slices.ContainsFunc(all, func(s Setting) bool { return s.properties && isBrokerKey(s.Key) })
 	hasOwnKeys := slices.ContainsFunc(all, func(s Setting) bool {

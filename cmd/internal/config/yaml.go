@@ -138,13 +138,14 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 	return nil
 }
 
-// pairSigns has the lists that may be written as maps, and the sign between the two parts of their entries.
+// pairSigns maps each list that may be written as a YAML map to the character that separates the two parts of its entries.
 var pairSigns = map[string]string{
 	legacyGroupsName: "=", legacyClientsName: "=", lagRulesName: "=", "gateway.listen": "=", "gateway.advertise": "=",
 	"listener.security.protocol.map": ":", "max.connections.per.ip.overrides": ":", "quorum.voters": "@",
 }
 
-// addList adds the items of node n as one value. An item is a plain value, or a map of them in a list of pairs.
+// addList adds the items of the YAML list n as one setting. Each item is a plain value. For the keys in pairSigns, an item may
+// also be a map of plain values.
 func (y *yamlFile) addList(key string, n *yaml.Node, items []*yaml.Node) error {
 	k, _ := findKey(key)
 	isNested := func(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode }

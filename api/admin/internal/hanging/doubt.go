@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// SearchDoubts brings the stored transactions in doubt up to date. It adds the hanging transactions of producers that a restored
-// log has lost. An error means that there may be more.
+// SearchDoubts updates the stored list of transactions in doubt. It adds the hanging transactions of the producers that kcoord
+// has forgotten because its log was restored. An error means that the list may be incomplete.
 func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) error {
 	search, err := doubts.SearchDoubts(ctx)
 	if err != nil {
@@ -41,7 +41,8 @@ func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) er
 	}
 	confirmed := map[txn.ProducerID]coordinator.InDoubt{}
 	for _, h := range found {
-		// A producer of the broker may still run, and the markers of a decision would fence it forever.
+		// Skip the producers that the broker coordinates. One may still run, and the markers that end a transaction in doubt
+		// would fence it forever.
 		p := txn.Producer{ID: txn.ProducerID(h.ProducerID), Epoch: txn.Epoch(h.ProducerEpoch)}
 		if suspect, is := search.Suspects[p.ID]; is && !h.IsAtBroker {
 			topics := confirmed[p.ID].Topics.With(txn.Topics{{Name: txn.NameInTxn(h.Topic), Partitions: []int32{h.Partition}}})

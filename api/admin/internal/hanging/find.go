@@ -31,7 +31,8 @@ type Finder struct {
 type Txn struct {
 	kadm.DescribedProducer
 	TransactionalID string // empty if kcoord does not know the producer
-	// MayBeCommit is true if a restored log had a commit for this partition. The open records are that one's or later ones.
+	// MayBeCommit is true if kcoord's log, as restored, had a committed transaction for this partition. The open records belong
+	// to that transaction or to a later one.
 	MayBeCommit bool
 	// IsAtBroker is true if one of the broker's transactional ids has the producer id.
 	IsAtBroker bool
@@ -156,8 +157,8 @@ func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kad
 	return ids, nil
 }
 
-// removeDue deletes from the map open the transactions whose partitions were missing, and now get their markers. It returns
-// Txn.MayBeCommit of the others.
+// removeDue deletes from the map open the transactions whose markers kcoord is about to write, because their missing partitions
+// have returned. It returns the value of Txn.MayBeCommit for the other transactions.
 func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) map[topicinfo.OpenTxn]bool {
 	node := f.Inspector.Node()
 	if node == nil {
@@ -174,8 +175,9 @@ func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) ma
 	return commits
 }
 
-// removeBrokers deletes from the map open the transactions that the broker's coordinator will end. The owner of their id
-// does not matter: a producer that bypasses kcoord can commit, too. It returns the broker's producer ids.
+// removeBrokers deletes from the map open the transactions that the broker's coordinator will end. It does so even if kcoord owns
+// the transactional id, because a producer that bypasses kcoord can commit at the broker. It returns the producer ids that the
+// broker's coordinator knows.
 func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) (map[int64]bool, error) {
 	described, err := f.Broker.DescribeTxns(ctx)
 	if err != nil {

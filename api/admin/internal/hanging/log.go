@@ -22,12 +22,13 @@ const (
 	txnLogReaders = 4
 	// txnLogTimeout is shorter than the time that commands wait.
 	txnLogTimeout = 15 * time.Second
-	// txnLogMaxAge limits how long reads build on each other, because compaction can remove the end of a transaction.
+	// txnLogMaxAge is how long a read may continue from the previous one, before the topic is read from its start again.
+	// Compaction can remove the record that ends a transaction.
 	txnLogMaxAge = time.Hour
 )
 
-// brokerTxnLog finds the open transactions in the brokers' __transaction_state. The brokers' lists are no proof: they
-// silently lack the ids that an ACL hides, and those whose coordinator is down or changes.
+// brokerTxnLog finds the open transactions by reading the brokers' __transaction_state. ListTransactions is not reliable enough:
+// it silently omits the ids that an ACL hides, and those whose coordinator is down or changing.
 //
 // The topic can be large, so each read continues the previous one, also after a timeout.
 type brokerTxnLog struct {

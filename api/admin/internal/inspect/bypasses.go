@@ -17,10 +17,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// A producer bypasses kcoord if it uses one of kcoord's ids at the broker's own coordinator. Only a transaction proves
-// that, because moves also initialise ids at the broker.
+// A producer bypasses kcoord if it uses one of kcoord's transactional ids at the broker's own coordinator. Only a transaction
+// there proves a bypass, because kcoord itself initializes an id at the broker when it changes the id's owner.
 
-// bypassShownFor is how long an ended transaction counts as a bypass, from its start.
+// bypassShownFor is how long a finished transaction at the broker is reported as a bypass of kcoord, counted from the
+// transaction's start.
 const bypassShownFor = 10 * time.Minute
 
 // BypassedAmong is like FindBypasses, but cheaper for many ids. After an error, some may be missing.
@@ -46,8 +47,8 @@ func (in *Inspector) BypassedAmong(ctx context.Context, own []ListedTxn) (map[st
 	return found, cmp.Or(topicinfo.Explain(err), describeErr)
 }
 
-// FindBypasses returns the evidence for each bypassed id. It asks all brokers, because a search for the coordinator would
-// create __transaction_state.
+// FindBypasses finds the transactional ids whose producers bypass kcoord, and returns the evidence for each. It asks all brokers,
+// because FindCoordinator would create __transaction_state.
 func (in *Inspector) FindBypasses(ctx context.Context, ids []string) (found map[string]string, failure error) {
 	found = map[string]string{}
 	for some := range slices.Chunk(ids, 2000) {

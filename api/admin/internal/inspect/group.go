@@ -23,7 +23,7 @@ import (
 type Group struct {
 	ID, Type string
 	cluster.Membership
-	// IsAtBroker means that the broker owns the name. The group may still be missing.
+	// IsAtBroker means that the broker coordinates this group id, whether or not the group exists there.
 	IsAtBroker bool
 	// Code is Kafka's error code if the group is missing or cannot be read. Problem then says why.
 	Code    int16

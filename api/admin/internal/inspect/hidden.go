@@ -14,7 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// The broker leaves names and offsets out of its answers if the account may not describe them, and reports no error.
+// The broker leaves groups, transactional ids and offsets out of its answers if kcoord's account may not describe them. It
+// reports no error.
 
 // checkNoHiddenGroups fails if the broker's list lacks watched groups because of a missing right. The pattern may be nil.
 func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group, pattern *regexp.Regexp) error {
@@ -57,8 +58,8 @@ func (in *Inspector) CheckNoHiddenOffsets(ctx context.Context, g *Group) {
 	}
 }
 
-// CheckNoHiddenTopics fails with kerr.TopicAuthorizationFailed unless the account may see a group's offsets in a topic that has
-// no ACLs of its own.
+// CheckNoHiddenTopics tests whether kcoord's account may see a group's offsets in a topic that has no ACLs of its own. If not, it
+// returns kerr.TopicAuthorizationFailed.
 func CheckNoHiddenTopics(ctx context.Context, b cluster.Brokers, id string) error {
 	unknown := []cluster.Offset{{Topic: rand.Text() + "-kcoord-check"}}
 	return cluster.CheckNoneHidden(ctx, cluster.CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, cluster.IgnorePending)
@@ -71,7 +72,7 @@ var ErrHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional i
 // CheckNoHiddenTxns returns ErrHiddenTxns unless the account may describe an id that has no ACLs of its own. The broker
 // leaves hidden ids out of its lists without an error.
 func CheckNoHiddenTxns(ctx context.Context, b cluster.Brokers) error {
-	// Any broker checks the right. A search for the coordinator would create __transaction_state.
+	// Ask any broker, because each one checks the right. FindCoordinator would create __transaction_state.
 	id := rand.Text() + "-kcoord-check"
 	found, err := cluster.LookUp(ctx, cluster.Broker(b, cluster.AnyBroker), entity.Txn, []string{id})
 	if found[id].IsDenied() {

@@ -47,8 +47,8 @@ func HistoryStatus(ctx context.Context, err error) error {
 	return Status(err)
 }
 
-// Around splits a query at a time. A read that reaches its limit drops the oldest events. The split preserves the events
-// just before that time.
+// Around splits a query into two, before and after a time. A read that reaches its limit drops the oldest events, so a single
+// query could lose the events just before that time.
 func Around(at time.Time, q history.Query) []history.Query {
 	before, since := q, q
 	before.Until, before.WithCurrent, since.Since = time.UnixMilli(max(at.UnixMilli(), 0)-1), false, at
@@ -77,8 +77,8 @@ func (in *Inspector) Events(ctx context.Context, topics LogRanges, id string, q 
 	return history.InOrder(append(others, events...)), warnings, err
 }
 
-// JudgedEvents returns all events that concern the offsets of a group, except its samples. If they are too many, it prefers those
-// up to the time until, which may be zero.
+// JudgedEvents returns all events that concern the offsets of a group, except the periodic samples. If there are too many, it
+// prefers the events up to the time until, which may be zero.
 func (in *Inspector) JudgedEvents(ctx context.Context, brokers LogRanges, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
 	if n := in.Node(); n != nil && in.CheckCommits != nil {
 		ctx, cancel := context.WithTimeout(ctx, patience)

@@ -25,15 +25,16 @@ type Coordinator interface {
 	EachTxn(req txn.Request, reply func([]txn.Response, error))
 }
 
-// Inspector asks the owner of a name.
+// Inspector reads a group or transactional id from its coordinator, which is kcoord or the broker.
 type Inspector struct {
-	// CheckCommits compares the latest commits with their logs, so that the history has the result. It may be nil.
+	// CheckCommits checks whether the latest commits have skipped deleted records, and adds the result to the history. It may be
+	// nil.
 	CheckCommits func(context.Context, *coordinator.Node)
 
 	Coordinator Coordinator
 	// Node returns the Node behind Coordinator. Without HasOwners, it may return nil.
 	Node func() *coordinator.Node
-	// HasOwners is false if kcoord owns all names. Lists then name no owner.
+	// HasOwners is false if kcoord coordinates all groups and transactional ids, and the broker none. Lists then show no owner.
 	HasOwners bool
 }
 

@@ -19,15 +19,15 @@ type Listed struct {
 	group.Listed
 	IsAtBroker bool
 	MovingTo   string // empty unless a move runs
-	// Bypass and MirrorProblem are from the mirror's status.
+	// Bypass and MirrorProblem come from the status of the mirror, which copies the group's offsets to the broker.
 	Bypass, MirrorProblem string
 }
 
 // HasMirror reports whether kcoord copies its groups to the broker.
 func (in *Inspector) HasMirror() bool { return in.Brokers() != nil && in.Node().MirrorStats().Enabled }
 
-// Annotator returns a function that sets MovingTo, Bypass and MirrorProblem. It reads the moves once, so get a new one
-// for each response.
+// Annotator returns a function that sets MovingTo, Bypass and MirrorProblem of a listed group. It reads the running changes of
+// owner only once, so get a new function for each response.
 func (in *Inspector) Annotator() func(*Listed) {
 	moving, hasMirror := in.Moving(entity.Group), in.HasMirror()
 	return func(l *Listed) {
@@ -85,7 +85,8 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
-	// Moves list without the lag, and need the exact owners. The watcher may not know yet that kcoord has taken and deleted a group.
+	// Use the watcher only for the lag. A list without the lag serves to move groups, and needs the exact owners. The watcher may
+	// not know yet that kcoord has taken over and deleted a group.
 	if isForLag && IsWatching(n) && n.Watcher().Status().Problem == nil {
 		all = list.addWatched(n, all)
 	}

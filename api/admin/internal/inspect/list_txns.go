@@ -54,7 +54,8 @@ type UnlistedError struct{ error }
 
 func (e UnlistedError) Unwrap() error { return e.error }
 
-// TxnsAtBroker lists the broker's transactional ids. The argument own has some of kcoord's, which saves look-ups.
+// TxnsAtBroker lists the broker's transactional ids. The argument own lists ids that are known to be kcoord's, which saves
+// looking up their owner.
 func (in *Inspector) TxnsAtBroker(ctx context.Context, filter txn.List, own []ListedTxn) ([]ListedTxn, error) {
 	b := in.Brokers()
 	if b == nil {
@@ -88,7 +89,7 @@ func (in *Inspector) TxnsAtBroker(ctx context.Context, filter txn.List, own []Li
 	return all, cmp.Or(listErr, err)
 }
 
-// hasProducers reports whether a filter names producers, and a list has all of them.
+// hasProducers reports whether the filter has producer ids, and all of them appear in the list.
 func hasProducers(listed []ListedTxn, filter []int64) bool {
 	isListed := map[int64]bool{}
 	for _, t := range listed {

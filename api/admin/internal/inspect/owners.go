@@ -18,7 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// AtBrokerError means that the broker owns a name. It has the code NOT_FOUND, as in the releases without owners.
+// AtBrokerError means that the broker coordinates a group or transactional id. It has the code NOT_FOUND, like the error of older
+// kcoord releases.
 type AtBrokerError struct {
 	ID         string
 	IsTxn      bool
@@ -51,7 +52,7 @@ func (e AtBrokerError) GRPCStatus() *status.Status { return status.New(codes.Not
 // IsAtBroker reports whether err is an AtBrokerError.
 func IsAtBroker(err error) bool { return errors.As(err, &AtBrokerError{}) }
 
-// HiddenError means that kcoord does not have a name, and may not ask whether the broker has it.
+// HiddenError means that kcoord does not have a group or transactional id, and lacks the right to ask whether the broker has it.
 type HiddenError struct{ ID string }
 
 func (e HiddenError) Error() string {
@@ -63,7 +64,8 @@ func (e HiddenError) GRPCStatus() *status.Status { return status.New(codes.NotFo
 // IsHidden reports whether err is a HiddenError.
 func IsHidden(err error) bool { return errors.As(err, &HiddenError{}) }
 
-// nameOwnerError replaces coordinator.ErrAtBroker and ownership.ErrHidden with an error that has the name.
+// nameOwnerError replaces coordinator.ErrAtBroker and ownership.ErrHidden with an error that includes the request's group or
+// transactional id.
 func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn bool) error {
 	switch id, _ := req.Entity(); {
 	case errors.Is(err, coordinator.ErrAtBroker):
@@ -74,7 +76,8 @@ func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn b
 	return err
 }
 
-// Brokers returns the client for the brokers' own coordinators, or nil if they cannot own names.
+// Brokers returns the client for the brokers' own coordinators. It returns nil if the brokers cannot own groups or transactional
+// ids.
 func (in *Inspector) Brokers() cluster.Brokers {
 	if !in.HasOwners || in.Node().CheckOwners() != nil {
 		return nil
@@ -86,7 +89,7 @@ func (in *Inspector) Brokers() cluster.Brokers {
 	return b
 }
 
-// Moving returns the targets of the running moves, by name.
+// Moving maps each group or transactional id whose owner is being changed to its new owner.
 func (in *Inspector) Moving(kind entity.Kind) map[string]string {
 	targets := map[string]string{}
 	if !in.HasOwners {
@@ -100,9 +103,11 @@ func (in *Inspector) Moving(kind entity.Kind) map[string]string {
 	return targets
 }
 
-// keepBrokers returns those of the broker's listed names that match a pattern and are not kcoord's. The broker also has
-// the mirror's copies, and the transactional ids that kcoord has taken. The function isOwn knows some of kcoord's names.
-// The result otherOwn has kcoord's other names in the list, such as deleted groups whose copy is left.
+// keepBrokers filters a list of groups or transactional ids from the broker. It keeps those that match the pattern and that
+// kcoord does not own. The broker also lists the copies of kcoord's groups, and the transactional ids that kcoord has taken over.
+//
+// The function isOwn recognizes some of kcoord's ids without a look-up. The result otherOwn lists the other ids that turn out to
+// be kcoord's, such as deleted groups whose copy remains at the broker.
 func keepBrokers[T any](ctx context.Context, in *Inspector, kind entity.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
 	const perCall = 2000 // each call has a time limit
 	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })

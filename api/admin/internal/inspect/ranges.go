@@ -10,13 +10,14 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
-// LogRanges finds the ranges of logs. After an error, the returned ranges count nevertheless. They must not be changed.
+// LogRanges finds the start and end offsets of partitions. The ranges that it returns together with an error are still valid.
+// Callers must not change them.
 type LogRanges interface {
 	SharedRanges(ctx context.Context, topics []string) (lag.Ranges, error)
 }
 
-// RangeCache asks for the ranges of each topic at most once, and for none after a timeout. It serves one pass over many
-// groups, and is safe for concurrent use.
+// RangeCache asks for the offset ranges of each topic at most once, and stops asking after a timeout. It serves one pass over
+// many groups, and is safe for concurrent use.
 type RangeCache struct {
 	Ask   func(ctx context.Context, topics []string) (lag.Ranges, error)
 	Known lag.Ranges // these topics need no request
@@ -31,7 +32,7 @@ type rangeAnswer struct {
 	err        error
 }
 
-// SharedRanges implements LogRanges. Unless it fails, a topic without partitions does not exist.
+// SharedRanges implements LogRanges. If the error is nil, a topic that has no partitions in the result does not exist.
 func (c *RangeCache) SharedRanges(ctx context.Context, topics []string) (_ lag.Ranges, failure error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

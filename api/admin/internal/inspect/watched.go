@@ -35,8 +35,8 @@ func VerifyWatcher(ctx context.Context, n *coordinator.Node, patience time.Durat
 	return n.Watcher().Verify(ctx, ids...)
 }
 
-// WatchWarnings waits briefly for the broker's latest changes, and says why the history may lack some. The function sync is a
-// method of the watcher.
+// WatchWarnings waits briefly until the watcher has the broker's latest changes. It returns the reasons why the history may lack
+// some of them. The argument sync is the watcher's method that waits.
 func WatchWarnings(ctx context.Context, n *coordinator.Node, sync func(context.Context) error) (warnings []string) {
 	if !IsWatching(n) {
 		return nil
@@ -53,7 +53,7 @@ func WatchWarnings(ctx context.Context, n *coordinator.Node, sync func(context.C
 	return append(warnings, SampledWarning(n)...)
 }
 
-// GroupWarnings is WatchWarnings for a group that kcoord does not have.
+// GroupWarnings returns the reasons why the history may lack changes of a group that kcoord does not coordinate.
 func GroupWarnings(ctx context.Context, n *coordinator.Node, id string) []string {
 	if n.Watcher() != nil {
 		return WatchWarnings(ctx, n, func(ctx context.Context) error { return n.Watcher().Sync(ctx, id) })

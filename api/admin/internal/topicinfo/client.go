@@ -77,8 +77,8 @@ func (c *Client) refreshTopics(ctx context.Context, names []string) (kadm.TopicD
 	return c.Topics(ctx, names)
 }
 
-// Metadata returns the first response of any broker. While there is none, it repeats the request, which the client then
-// sends to its next broker.
+// Metadata returns the first response that any broker gives. It repeats the request while it waits, and the client sends each
+// repetition to its next broker.
 func (c *Client) Metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -28,7 +28,8 @@ func (c *Client) Ranges(ctx context.Context, topics []string) (lag.Ranges, error
 	if len(topics) == 0 {
 		return nil, failed
 	}
-	// Both requests run at once, because a broker that does not answer uses up the time of the first.
+	// Ask for the start and end offsets concurrently. Otherwise a silent broker would let the first request use up the whole
+	// timeout.
 	var (
 		starts   kadm.ListedOffsets
 		startErr error
@@ -56,7 +57,7 @@ func (c *Client) Ranges(ctx context.Context, topics []string) (lag.Ranges, error
 			if ranges[topic] == nil {
 				ranges[topic] = map[int32]lag.Range{}
 			}
-			// The start may be newer than the end.
+			// The start offset may have been read later than the end offset, so it can be higher.
 			ranges[topic][p] = lag.Range{Start: start.Offset, End: max(end.Offset, start.Offset), TopicID: ids[topic], LeaderEpoch: end.LeaderEpoch}
 		}
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// StableOffsets returns the start of the first open transaction in those partitions that have one before the given end.
-// Read the ends first, because a later end exceeds the stable offset even without a transaction. After an error, some
-// partitions may be missing.
+// StableOffsets returns the last stable offset of each partition that has an open transaction before the given end offset. The
+// caller must read the ends first, because an end that is read later can exceed the stable offset even without a transaction.
+// After an error, some partitions may be missing.
 func (c *Client) StableOffsets(ctx context.Context, ends map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error) {
 	if len(ends) == 0 {
 		return nil, nil

@@ -109,7 +109,8 @@ func summarize(in io.Reader) (s summary, err error) {
 	return s, err
 }
 
-// contentsText names the history if there are no groups, because the backup would look empty otherwise.
+// contentsText describes the contents of the backup. If the backup has a history but no groups, the text mentions the history,
+// because the backup would look empty otherwise.
 func (s summary) contentsText() string {
 	text := cli.ContentsText(s.Contents)
 	if s.hasHistory && s.Groups == 0 {

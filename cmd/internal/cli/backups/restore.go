@@ -74,7 +74,8 @@ func (r *restoreCommand) restoreSnapshot(_ context.Context, c config.Config) (d 
 	return d, m, err
 }
 
-// afterStart returns the advice for clients. A backup without names, such as that of a watch, needs none.
+// afterStart returns the advice on what to do about clients after the first start. It is empty for a backup without groups and
+// transactional ids, such as one of kcoord watch.
 func afterStart(c backup.Contents) string {
 	if c.Groups == 0 && c.TransactionalIDs == 0 {
 		return ""

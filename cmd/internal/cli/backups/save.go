@@ -122,7 +122,8 @@ func (b *backupStream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// replaceFile gives a file its name only when it is complete and synced, and if check then succeeds. Only its owner may read it.
+// replaceFile writes a temporary file, and renames it to name only when it is complete and synced, and check has succeeded. Only
+// the file's owner may read it.
 func replaceFile(name string, write func(io.Writer) error, check func() error) error {
 	if info, err := os.Stat(name); name == "" || err == nil && !info.Mode().IsRegular() {
 		return usererror.Errorf("%q is not a regular file: name a file, or use - for stdout", name)

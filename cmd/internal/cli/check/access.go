@@ -44,8 +44,8 @@ func (c *checker) needsCertificates() bool {
 	return c.config.AdminSSL.HasKeystore() && c.config.AdminSSL.ChecksClients()
 }
 
-// operators warns if the person behind "sudo -u kcoord kcoord check" is no operator. As root, the check cannot tell which user
-// kcoord runs as.
+// operators warns if the person who ran "sudo -u kcoord kcoord check" may not use the admin API without sudo. It skips this test
+// when it runs as root, because it then cannot tell which user kcoord runs as.
 func (c *checker) operators() {
 	if name, group := os.Getenv("SUDO_USER"), localuser.OperatorGroup(); name != "" && group != "" && os.Geteuid() != 0 {
 		person, err := user.Lookup(name)
@@ -62,7 +62,7 @@ func (c *checker) operators() {
 	c.add(OK, "Without a token, only root, kcoord's user and the members of its group can use the admin API, the page and the profiles.")
 }
 
-// metrics says whether Prometheus needs a token. It must follow the checks that look for an authorizer.
+// metrics says whether Prometheus needs a token. It must run after the checks that look for an authorizer.
 func (c *checker) metrics(context.Context) {
 	switch needsToken := c.config.IsSecured() || c.config.AuthorizesIfNeeded() && c.hasAuthorizer; {
 	case c.config.HTTP == "" || !needsToken:

@@ -31,7 +31,7 @@ type accountRight struct {
 	level     Level  // if it is missing
 	without   string // continues "so"
 	cover     func(*checker) (Coverage, error)
-	// describe is the right that this one includes. An ACL can still deny it, and a denial wins.
+	// describe is the Describe right that this right implies. An ACL can still deny Describe, and a denial wins.
 	describe *Scope
 }
 

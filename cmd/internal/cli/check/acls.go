@@ -33,13 +33,14 @@ var (
 	describeTxns   = Scope{"transactional ids", access.TxnDescribe, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationDescribe}
 )
 
-// Coverage shows on which names of a scope a principal has the right. The broker hides the others without an error.
+// Coverage shows on which topics, groups or transactional ids a principal has a right. The broker hides the others without an
+// error.
 type Coverage struct {
-	// HasDefault is true if the right applies to a name that has no ACLs of its own. Otherwise the other fields are
-	// empty, and an ACL on all names locks nobody out.
+	// HasDefault is true if the principal has the right on a resource that has no ACLs of its own. If it is false, the other
+	// fields are empty, and adding an ACL on all resources locks nobody out.
 	HasDefault bool
-	// IsOpen is true if the default seems to come from allow.everyone.if.no.acl.found, and not from an ACL on all names.
-	// Then any ACL for another user removes the right. A super user looks the same.
+	// IsOpen is true if the principal seems to have the right through allow.everyone.if.no.acl.found, and not through an ACL on
+	// all resources. In that case, any ACL for another user takes the right away. IsOpen is also true for a super user.
 	IsOpen bool
 	// HidesACLs is true if the principal may not read the ACLs. Then the exceptions are unknown.
 	HidesACLs  bool
@@ -148,14 +149,15 @@ func (s Scope) denies(r kmsg.DescribeACLsResponseResource, principal string) boo
 	})
 }
 
-// looksOpen detects allow.everyone.if.no.acl.found for a principal that is no super user. The setting allows every
-// operation on a name without ACLs. ACLs could do that too, but hardly for the right to create tokens for any user.
+// looksOpen detects allow.everyone.if.no.acl.found for a principal that is not a super user. The setting allows every operation
+// on a resource without ACLs. So looksOpen tests rights that ACLs hardly ever grant, such as the right to create tokens for any
+// user.
 func (s Scope) looksOpen(b access.Broker) (bool, error) {
 	if allowed, err := access.Allowed(b, s.unneeded, randomName()); err != nil || !allowed {
 		return false, err
 	}
-	// The broker authorizes the owner, and then refuses this type of renewer. Without a login it refuses at once, and
-	// the setting cannot be ruled out.
+	// The request creates no token: the broker checks the right for the token's owner, and then refuses this type of renewer. On
+	// a connection without a login, the broker refuses before it checks the right, so the setting cannot be ruled out.
 	resp, err := b.Ask(&kmsg.CreateDelegationTokenRequest{
 		Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new(randomName()), MaxLifetimeMillis: 1,
 		Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "kcoord-check", PrincipalName: "kcoord-check"}},

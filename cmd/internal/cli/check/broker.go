@@ -100,7 +100,7 @@ func (c *checker) differences(ctx context.Context, own map[string]string) {
 	}
 }
 
-// hiddenRetention warns of each retention time that the brokers do not show, and reports whether there is one.
+// hiddenRetention warns of each retention time that the brokers do not show. It reports whether it has warned.
 func (c *checker) hiddenRetention(brokers config.Brokers) bool {
 	hidden := c.config.HiddenRetention(brokers)
 	for _, d := range hidden {

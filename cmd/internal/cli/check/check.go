@@ -54,7 +54,8 @@ type checker struct {
 
 	isRunning bool // a kcoord responds on a planned listener
 	askKcoord AskKcoord
-	// hasUnmovedListener is true if the broker does not listen at some upstream, although kcoord is to take its ports.
+	// hasUnmovedListener is true if kcoord is to take over the broker's ports, but the broker does not yet listen at the upstream
+	// address of some listener.
 	hasUnmovedListener bool
 
 	account       upstream.Account
@@ -83,7 +84,7 @@ func (c *checker) addCommands(commands ...string) {
 	c.found[len(c.found)-1].Command = strings.Join(commands, "\n")
 }
 
-// All runs all checks for the planned settings. Their order is the order in which failures should be fixed. The
+// All runs all checks for the planned settings. It returns the findings in the order in which failures should be fixed. The
 // argument cluster is the cluster that the data folder belongs to, or empty.
 func All(ctx context.Context, planned config.Config, cluster string, ask AskKcoord) []Finding {
 	c := &checker{config: planned, cluster: cluster, started: time.Now(), askKcoord: ask}

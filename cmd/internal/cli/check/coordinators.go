@@ -23,8 +23,8 @@ func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 	}
 }
 
-// sidecarsAreReady reports whether the topics can move to the coordinator brokers. With unfinished sidecars, the groups and
-// transactions would stop, or have two coordinators.
+// sidecarsAreReady reports whether the internal topics can move to the coordinator brokers. If the topics moved before the
+// sidecars are fully set up, the groups and transactions would stop, or have two coordinators.
 func (c *checker) sidecarsAreReady(ctx context.Context, s *survey) bool {
 	coordinators, before := s.brokers.where(hasSidecar), len(c.found)
 	c.ownListeners(s.own)
@@ -101,7 +101,8 @@ func (c *checker) oneQuorum(own *broker, coordinators brokers) {
 	}
 }
 
-// allNodesFound fails if the topics would move to fewer brokers than the quorum has nodes.
+// allNodesFound reports a failure if fewer brokers advertise a sidecar than the quorum has nodes. The internal topics would then
+// move to too few brokers.
 func (c *checker) allNodesFound(coordinators brokers) {
 	if nodes := max(len(c.config.Quorum.BootstrapServers), len(c.config.Quorum.Voters)); len(coordinators) < nodes {
 		c.add(Fail, "kcoord's settings name %d nodes of its quorum, but only these brokers advertise a sidecar: %s. "+

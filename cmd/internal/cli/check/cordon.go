@@ -19,7 +19,8 @@ func isCordoned(b *broker) bool {
 	return slices.Contains(cordoned, "*") || cordoned != nil && !slices.ContainsFunc(splitList(cmp.Or(b.settings["log.dirs"], b.settings["log.dir"])), isOpen)
 }
 
-// obeysCordons reports whether the controller knows cordons. Otherwise a broker accepts the setting without any effect.
+// obeysCordons reports whether the controller supports cordoned log directories. If it does not, a broker accepts the setting,
+// but it has no effect.
 func (c *checker) obeysCordons() bool {
 	return c.hasFeature("metadata.version", metadataversion.V4_3_IV0.Level())
 }
@@ -30,7 +31,8 @@ func (c *checker) hasFeature(name string, level int16) bool {
 	})
 }
 
-// cordon checks that new partitions stay away from the coordinator brokers, and reports whether they need PlaceTopics.
+// cordon checks that Kafka puts no new partitions on the coordinator brokers. It reports whether the operator must run
+// PlaceTopics to cordon some of them.
 func (c *checker) cordon(coordinators brokers) bool {
 	const risk = "Kafka can put new partitions on the coordinator brokers, and their records would pass through kcoord"
 	open, unknown := coordinators.where(hasSettings).except(isCordoned), coordinators.except(hasSettings)

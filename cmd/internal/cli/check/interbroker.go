@@ -120,7 +120,8 @@ func (c *checker) interBrokerSettings(own *broker, name string) (advice, setting
 	return "Set these lines with a free PORT, and restart kcoord and the broker:", settings + own.advertising(name, withPort(upstream))
 }
 
-// advertising returns the broker's setting with another address for one listener.
+// advertising returns the broker's advertised.listeners as lines for server.properties, with the address of one listener
+// replaced.
 func (b *broker) advertising(name, address string) string {
 	advertised := b.listeners().Advertised
 	advertised[name] = address

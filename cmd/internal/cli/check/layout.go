@@ -89,9 +89,10 @@ func (c *checker) servesBrokers(own *broker) bool {
 	return ok
 }
 
-// hasCoordinatorBrokers reports whether the cluster has coordinator brokers, or is on its way there. No setting names the
-// layout. Each sign alone also occurs while each broker gets a sidecar, so it takes two. One of them must be strong, because
-// a broker with Kafka's defaults shows both weak signs. An empty cluster can show no other signs.
+// hasCoordinatorBrokers reports whether the cluster has a few dedicated coordinator brokers, or is being set up that way. No
+// setting says so, so the function looks for signs. It requires two, because each single sign also occurs while all brokers are
+// getting a sidecar. One sign must be strong, because a broker with Kafka's defaults shows both weak signs. In an empty cluster,
+// the weak signs suffice, because it can show no others.
 func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	with, others := s.brokers.where(hasSidecar), s.brokers.except(hasSidecar)
 	hasOtherWithoutReplica := others.except(hasInternalReplica) != nil

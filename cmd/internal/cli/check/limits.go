@@ -74,7 +74,8 @@ func (c *checker) connectionLimits(ctx context.Context, broker string, values ma
 	}
 }
 
-// ownConnections is the room that a node needs at a broker: about 25 connections that stay open, and up to 64 of a busy mirror.
+// ownConnections is the number of connections that a kcoord node needs for itself at a broker: about 25 that stay open, and up to
+// 64 while it is busy copying offsets to the broker.
 const ownConnections = 100
 
 // checkRoom warns if clients can take all connections that a broker accepts. A gateway always gets the warning,
@@ -119,7 +120,7 @@ func (c *checker) addressQuota(quotas kadm.DescribedClientQuotas, own netip.Addr
 
 const (
 	ownClientID = "kcoord"
-	// enoughRequestTime is the request_percentage that kcoord's own requests do not reach: one thread of the broker.
+	// enoughRequestTime is a request_percentage quota that kcoord's own requests never reach. It equals one thread of the broker.
 	enoughRequestTime = 100
 )
 

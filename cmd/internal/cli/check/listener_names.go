@@ -71,7 +71,8 @@ func (c *checker) unlistedBrokers(all *kmsg.MetadataResponse) (ids []int32) {
 			}
 		}
 	}
-	// Without topics, only the controller's id can show such a broker. Kafka chooses it at random among those that run.
+	// Without topics, only the controller id in Metadata can reveal a broker that Metadata does not list. Kafka picks that id at
+	// random among the running brokers, so ask many times.
 	const samples = 50
 	for i := 0; len(all.Topics) == 0 && i < samples; i++ {
 		m, err := c.metadata([]kmsg.MetadataRequestTopic{})

@@ -50,7 +50,7 @@ func (c *checker) port(ctx context.Context, l config.Listener) {
 	}
 }
 
-// instanceAt returns the instance of the kcoord on an address, or "" if there is none.
+// instanceAt returns the instance id of the kcoord that answers on an address, or "" if none does.
 func instanceAt(ctx context.Context, address string, u config.Upstream) string {
 	return probe(ctx, address, u).instance
 }
@@ -92,7 +92,8 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 	}
 }
 
-// nodeID checks that a sidecar can identify its broker if the account has a listener of its own.
+// nodeID checks that a sidecar can tell which broker is its own. That can fail if kcoord's account logs in at a listener that no
+// client uses.
 func (c *checker) nodeID(context.Context) {
 	brokers := c.conn.Metadata.Brokers
 	if _, isShared := account.SharedListener(c.config); isShared || !c.config.GatewayListen.Empty() || c.config.NodeID >= 0 || len(brokers) == 1 {

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-// PlaceTopics is the command that findings print. The caller adds the sidecar's flags.
+// PlaceTopics is the command that findings recommend for moving the internal topics. The caller adds the sidecar's flags.
 const PlaceTopics = "kcoord place-topics"
 
 // placement checks that only coordinator brokers have replicas of the internal topics. It prints the command only if the
@@ -52,7 +52,7 @@ func leavesNewNames(c config.Config) bool {
 	return c.BrokerGroups != nil && c.BrokerGroups.MatchString(name) && c.BrokerTxns != nil && c.BrokerTxns.MatchString(name)
 }
 
-// replicas checks one topic, and reports whether it needs PlaceTopics.
+// replicas checks where the replicas of one internal topic are. It reports whether the operator must run PlaceTopics.
 func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic) bool {
 	without := s.brokers.except(hasSidecar).where(func(b *broker) bool { return hasReplicaOn(t.replicas, b.id) })
 	switch {

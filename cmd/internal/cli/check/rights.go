@@ -62,7 +62,7 @@ func (c *checker) right(r accountRight) Coverage {
 	return has
 }
 
-// coverDescribe tests the right that another one includes.
+// coverDescribe tests whether the account has the Describe right that r implies.
 func (c *checker) coverDescribe(r accountRight) Coverage {
 	has, err := r.describe.cover(c.conn)
 	if err != nil {
@@ -73,7 +73,8 @@ func (c *checker) coverDescribe(r accountRight) Coverage {
 	return has
 }
 
-// warnOfExceptions names the groups or transactional ids on which the account lacks a right, or the included Describe.
+// warnOfExceptions names the groups or transactional ids on which the account lacks the right r, or the Describe right that r
+// implies.
 func (c *checker) warnOfExceptions(r accountRight, missing []Exception) {
 	noun := strings.TrimPrefix(r.on.name, "all ")
 	if missing != nil {
@@ -127,7 +128,8 @@ func (c *checker) exceptions(describe, read []Exception) {
 	}
 }
 
-// deniedTopics tests the topics that the account sees. This also works with an authorizer that has rules of its own.
+// deniedTopics tests the right Read on each topic that the account can list. This also works with an authorizer that has rules of
+// its own.
 func (c *checker) deniedTopics(ctx context.Context) {
 	var denied map[string]bool
 	topics, err := c.admin.ListTopics(ctx)
@@ -141,7 +143,8 @@ func (c *checker) deniedTopics(ctx context.Context) {
 	c.add(OK, "kcoord's account may read all topics, write transaction markers and get producer ids.")
 }
 
-// mayReadGroupSettings returns true if groups have no settings of their own, as before Kafka 4.0.
+// mayReadGroupSettings reports whether the account may read the settings of groups. It also returns true if groups have no
+// settings of their own, as before Kafka 4.0.
 func (c *checker) mayReadGroupSettings() (bool, error) {
 	if cluster.MaxVersion(c.conn.Versions, kmsg.ConsumerGroupHeartbeat) < 1 || c.config.OnlyClassicGroups {
 		return true, nil
@@ -172,7 +175,7 @@ func (c *checker) mayGetProducerIDs() (bool, error) {
 
 const onCluster = "--cluster"
 
-// openedToAll says what a right of User:ANONYMOUS allows.
+// openedToAll says, for each operation, what every client could do if User:ANONYMOUS had that right.
 var openedToAll = map[string]string{
 	"ClusterAction":   "act as a broker: read the records of all topics, and commit or abort any transaction",
 	"IdempotentWrite": "get producer ids",

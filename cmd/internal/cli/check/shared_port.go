@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-// leavesPortToBroker checks a listener with sidecar.takes.port. It reports whether kcoord need not listen yet.
+// leavesPortToBroker checks a listener with sidecar.takes.port. It reports whether the broker keeps the port for now, so that
+// kcoord need not listen on it yet.
 func (c *checker) leavesPortToBroker(ctx context.Context, l config.Listener) bool {
 	p, err := account.OpenSharedPort(l)
 	if err != nil {
@@ -39,7 +40,8 @@ func (c *checker) leavesPortToBroker(ctx context.Context, l config.Listener) boo
 	return true
 }
 
-// couldListen tests an address without taking it, because the broker has it or may be about to start.
+// couldListen tests whether kcoord could listen on an address. It does not occupy the address, because the broker still uses it
+// or may be about to start.
 func couldListen(address string) error {
 	host, port, _ := net.SplitHostPort(address) // config has validated it
 	socket, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
@@ -55,7 +57,8 @@ func couldListen(address string) error {
 	return nil
 }
 
-// movedBrokers checks which brokers have left their ports to sidecars. Their advertised addresses do not show that.
+// movedBrokers checks which brokers have moved to loopback, and so have handed their ports to sidecars. Their advertised
+// addresses do not show that.
 func (c *checker) movedBrokers(ctx context.Context, s *survey) {
 	unmoved := s.brokers.where(func(b *broker) bool { return b.isOwn && c.hasUnmovedListener || isDataBroker(b) })
 	isInUse := func(b *broker) bool { // a new machine needs kcoord init before its move

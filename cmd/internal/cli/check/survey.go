@@ -18,7 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-// front is a listener of the sidecar, with the addresses that the brokers advertise on the listener behind it.
+// front is a listener of the sidecar. Its field brokers holds the addresses that the brokers advertise on the matching listener
+// of their own.
 type front struct {
 	config.Listener
 	brokers []kmsg.MetadataResponseBroker
@@ -33,7 +34,7 @@ func (f front) own() (id int32, ok bool) {
 	return f.brokers[i].NodeID, true
 }
 
-// survey has the facts from which the layout follows.
+// survey holds the facts that show which brokers need a sidecar.
 type survey struct {
 	own      *broker // behind this sidecar
 	brokers  brokers // sorted; also those that are down, if they have a replica
@@ -65,8 +66,8 @@ type broker struct {
 
 func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
 
-// Each broker has exactly one of these four properties. The checked sidecar counts before it runs. A silent broker
-// advertises a sidecar that does not run, or this machine cannot reach it.
+// Exactly one of these four functions is true for each broker. The broker of the sidecar that is being checked counts as having a
+// sidecar even before that runs. A silent broker advertises a sidecar that does not run, or this machine cannot reach it.
 
 func hasSidecar(b *broker) bool   { return b.isOwn || b.answer.isKcoord() }
 func isDataBroker(b *broker) bool { return !hasSidecar(b) && !isDown(b) && b.answer.err == nil }
@@ -130,7 +131,7 @@ func (c *checker) survey(ctx context.Context) *survey {
 		for i, a := range f.probeAll(ctx) {
 			b := get(f.brokers[i].NodeID)
 			b.host = f.brokers[i].Host
-			// A broker's own answer on one listener does not rule out a sidecar on another one.
+			// Even if the broker itself answers on one listener, it may have a sidecar on another one.
 			if !b.answer.isKcoord() && (a.isKcoord() || a.err != nil) {
 				b.answer = a
 			}

@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// metadataOfKafka28 is the first version of Metadata that Kafka 2.7 lacks. A sidecar announces no higher one than its broker.
+// metadataOfKafka28 is the first version of Metadata that Kafka 2.7 lacks. A sidecar never announces a higher version than its
+// broker does.
 const metadataOfKafka28 = 10
 
 // versions checks that the broker supports the requests that kcoord sends. It reports whether the other checks can run.

@@ -21,7 +21,8 @@ type watchRight struct {
 	cover     func() (Coverage, error)
 }
 
-// watchRights checks each right of a watch. A missing one fails only if kcoord can neither read the log nor poll.
+// watchRights checks each right that kcoord watch uses. A missing right is a failure only if kcoord can neither read
+// __consumer_offsets nor poll the groups.
 func (c *checker) watchRights(ctx context.Context) {
 	b := anyVersion{c.conn}
 	scope := func(s Scope) func() (Coverage, error) { return func() (Coverage, error) { return s.cover(b) } }

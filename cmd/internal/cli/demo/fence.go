@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The offsets of the part fence.
+// The offsets that the demo's part "fence" commits.
 const (
 	offsetBefore = 100
 	staleOffset  = 50

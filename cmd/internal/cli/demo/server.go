@@ -93,7 +93,8 @@ func (d *demo) command(ctx context.Context, args ...string) ([]byte, error) {
 	return out, nil
 }
 
-// environment returns the demo's environment without the variables that are meant for the user's own kcoord.
+// environment returns the environment for the demo's processes. It leaves out the variables that are meant for the user's own
+// kcoord.
 func environment() []string {
 	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "KCOORD_") || strings.HasPrefix(variable, "NOTIFY_SOCKET=")

@@ -100,8 +100,8 @@ func (p *undoPart) undoAsWatch(ctx context.Context) error {
 	return nil
 }
 
-// awaitFirstPoll waits until a watch knows the group's offset. The demo's broker has no __consumer_offsets, so the
-// watch cannot find earlier offsets.
+// awaitFirstPoll waits until kcoord watch has polled the group's offset. The demo's broker has no __consumer_offsets, so kcoord
+// watch cannot learn the offsets from before its first poll.
 func (p *undoPart) awaitFirstPoll(ctx context.Context, watch *server) error {
 	return until(ctx, func() error {
 		out, err := p.command(ctx, "groups", "history", group, "--admin", watch.Admin, "-o", "json")

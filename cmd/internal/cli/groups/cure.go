@@ -102,7 +102,7 @@ func printCure(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 	return nil
 }
 
-// maxCureRows is the size from which a plan leaves out the offsets that stay.
+// maxCureRows limits the printed plan: if it has more rows, it leaves out the offsets that do not change.
 const maxCureRows = 20
 
 func printCureChanges(a *cli.AdminFlags, all []*adminpb.OffsetChange) error {
@@ -121,7 +121,8 @@ func printCureChanges(a *cli.AdminFlags, all []*adminpb.OffsetChange) error {
 		table.Plain(table.FirstNames(slices.Compact(topics), 10))))
 }
 
-// refuseToChoose describes both choices, and recommends neither.
+// refuseToChoose explains the flags --go-back and --keep without recommending either, and returns a refusal that asks the
+// operator to choose.
 func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 	var records int64
 	for _, change := range plan.GetChanges() {

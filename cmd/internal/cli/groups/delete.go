@@ -79,7 +79,8 @@ func (d *deleteCommand) selectGroups(ctx context.Context, api cli.API) error {
 	return nil
 }
 
-// warnOfHistory warns if the history of the broker's groups is not exact, because a restore depends on it.
+// warnOfHistory warns if kcoord's history of the broker's groups may be incomplete, because restoring a deleted group depends on
+// that history.
 func warnOfHistory(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.DescribedGroup) error {
 	i := slices.IndexFunc(groups, func(g *adminpb.DescribedGroup) bool { return g.GetAtBroker() && g.GetErrorCode() == 0 })
 	if i < 0 {

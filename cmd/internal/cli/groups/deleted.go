@@ -19,7 +19,8 @@ func findDeletion(ctx context.Context, api cli.API, g *adminpb.DescribedGroup) *
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	// After a give-back, the group has ended at the broker, and an earlier deletion does not explain that.
+	// If kcoord gave the group back to the broker later, the group has ended there. An earlier deletion does not explain why it
+	// is missing now.
 	resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{
 		Group: g.GetGroup(), Kinds: []string{"group-deleted", "group-expired", "given-back"}, Limit: 1,
 	})

@@ -28,7 +28,7 @@ type describeCommand struct {
 	cli.PatternFlag
 }
 
-// lists reports whether the groups come from a listing.
+// lists reports whether --all or --pattern selects the groups, so that the command must list them first.
 func (d *describeCommand) lists() bool { return d.All || len(d.Pattern) > 0 }
 
 // Run shows the state, members and offsets of groups.
@@ -80,7 +80,7 @@ const brokerGroupsAtOnce = 200
 func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.DescribeGroupsResponse, error) {
 	own, brokers := d.Groups, []string(nil)
 	if d.lists() {
-		// The server looks for groups that ACLs hide only in a list with the lag.
+		// Ask for the lag too, because only then does the server check whether ACLs hide some groups.
 		listed, err := api.ListMatching(ctx, &adminpb.ListGroupsRequest{Broker: true, Lag: true, RecentLag: true}, d.Pattern)
 		if err != nil {
 			return nil, err

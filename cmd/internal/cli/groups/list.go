@@ -35,7 +35,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if !l.WantsKcoord() { // the output does not need that field
 			resp.Groups = nil
 		}
-		// An empty list tells an operator who moves out that kcoord can go.
+		// An operator who is removing kcoord takes an empty list as the sign that it can go. So also look for deleted groups that
+		// still have a copy at the broker.
 		if !l.WantsBroker() && len(resp.Groups)+len(l.State)+len(l.Type) == 0 {
 			all, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: l.Pattern, Broker: true})
 			if err != nil {
@@ -80,7 +81,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// checkWatchedList fails if the list of a watch is empty and incomplete. A watch has no groups of its own.
+// checkWatchedList fails if the server is kcoord watch, and its list of the broker's groups is empty and incomplete. Such a
+// server has no groups of its own to show.
 func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroupsResponse) error {
 	if reason := resp.GetBrokerUnknown(); reason != "" && len(resp.GetBrokerGroups()) == 0 && api.WatchesOnly(ctx) {
 		return fmt.Errorf("the broker's groups are unknown: %s", reason)
@@ -88,7 +90,7 @@ func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroups
 	return nil
 }
 
-// warnOfCopies names the deleted groups that would come back without kcoord.
+// warnOfCopies warns of deleted groups that still have a copy at the broker. They would come back if kcoord were removed.
 func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	if deleted := resp.GetDeletedGroups(); len(deleted) > 0 {
 		fmt.Fprintf(os.Stderr, "Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'\n",
@@ -98,7 +100,7 @@ func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	}
 }
 
-// noticeableAge is the age of the lag from which a table says how old it is.
+// noticeableAge is how old the computed lag must be before a note below the table says so.
 const noticeableAge = 2 * time.Second
 
 // printGroups prints the groups with the highest lag first. In a table, findings count before the lag.
@@ -123,8 +125,8 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 	return nil
 }
 
-// hasNoLag reports whether a group certainly has no lag, no lost records and no unassigned ones. If a partition has no
-// committed offset, the group may lag: its consumer may be stuck at the first record.
+// hasNoLag reports whether a group certainly has no lag, no lost records, and no records in unassigned partitions. It returns
+// false if a partition has no committed offset, because its consumer may be stuck at the first record.
 func hasNoLag(g *adminpb.ListedGroup) bool {
 	return g.GetLag() == 0 && !cli.IsPartial(g) && !cli.HasLost(g) && !hasUnassigned(g)
 }
@@ -194,7 +196,8 @@ func groupTable(a *cli.AdminFlags, groups []*adminpb.ListedGroup) *table.Table {
 	return t
 }
 
-// printMirrorProblems explains for the first few groups why they are not mirrored. Bypasses come first.
+// printMirrorProblems explains for the first few groups why their offsets are not copied to the broker. Groups whose clients
+// bypass kcoord come first.
 func printMirrorProblems(groups []*adminpb.ListedGroup) {
 	const most = 5
 	groups = slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return g.GetMirrorProblem() == "" })

@@ -14,7 +14,7 @@ import (
 
 type memberCheckCommand struct{ cli.PatternFlag }
 
-// Run lists the groups that commit in transactions without a member. It fails after an incomplete list.
+// Run lists the groups whose transactional commits name no member. If the list is incomplete, it prints the list and then fails.
 func (m memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	selector, err := cli.NewSelector(m.Pattern)
 	if err != nil {
@@ -50,8 +50,8 @@ func (m memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 // maxStepsPerKind keeps the notes short if many groups have the same result.
 const maxStepsPerKind = 5
 
-// memberCheckNotes returns the groups' next steps, and the limits of the list. One group's steps never stand for another's,
-// because a missing step can skip records.
+// memberCheckNotes returns the next steps for each group, and a note on what the list leaves out. It never prints one group's
+// steps in place of another's, because a missing step can make consumers skip records.
 func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string {
 	var text strings.Builder
 	var omitted int64

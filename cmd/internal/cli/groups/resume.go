@@ -12,8 +12,8 @@ import (
 
 type resumeCommand struct{ moves.Flags }
 
-// Run shows the bypassed groups that match a pattern, and lets the mirror overwrite their offsets at the broker. If
-// the mirror is off, bypasses are unknown, so all matching groups count.
+// Run shows the matching groups whose clients have bypassed kcoord, and lets kcoord overwrite their offsets at the broker again.
+// If the mirror is off, kcoord cannot detect a bypass, so Run selects all matching groups.
 func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	selector, err := cli.NewSelector(r.Patterns)
 	if err != nil {

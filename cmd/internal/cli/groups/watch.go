@@ -140,7 +140,7 @@ func printChanges(a *cli.AdminFlags, changes *groupChanges, receive func() (*adm
 type groupChanges struct {
 	latest  *adminpb.DescribedGroup
 	settled *adminpb.DescribedGroup // the latest description outside a rebalance; if there is none yet, the first description
-	// reported is the start of the latest wait for a member that was printed, in milliseconds since 1970.
+	// reported is the time at which the last reported member began to hold up the rebalance, in milliseconds since 1970.
 	reported int64
 
 	// recall returns the latest rebalances in the history since a time. It is nil if they are not needed.
@@ -151,8 +151,8 @@ type groupChanges struct {
 // maxPast limits the rebalances that are read from the history at once.
 const maxPast = 1000
 
-// missed returns paragraphs about the rebalances before a description that no description has shown. They happened before
-// the watch, during a failover, or in quick succession.
+// missed returns paragraphs about the rebalances before the description g that the command has not shown. They happened before
+// the command started, during a failover, or in quick succession.
 func (c *groupChanges) missed(g *adminpb.DescribedGroup) (text string) {
 	limit := int32(maxPast)
 	if c.latest == nil {
@@ -172,7 +172,8 @@ func (c *groupChanges) missed(g *adminpb.DescribedGroup) (text string) {
 	return text
 }
 
-// isRebalancing also covers a consumer group that continues its rebalance after a restart of kcoord, without the cause.
+// isRebalancing reports whether a group is rebalancing. It also checks the state, because a consumer group continues its
+// rebalance after a restart of kcoord, which no longer knows the cause.
 func isRebalancing(g *adminpb.DescribedGroup) bool {
 	return isRunning(g.GetRebalance()) || g.GetState() == "Assigning" || g.GetState() == "Reconciling"
 }
@@ -218,8 +219,8 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	return fmt.Sprintf("%s  %s\n%s", cli.FormatTime(now.UnixMilli()), formatState(g), changes)
 }
 
-// isSameRebalance reports whether two descriptions have the same finished rebalance. After a failover it comes from the
-// history, whose times may differ by a millisecond.
+// isSameRebalance reports whether two descriptions have the same finished rebalance. After a failover, the rebalance is read from
+// the history, and its times may differ by a millisecond.
 func isSameRebalance(a, b *adminpb.DescribedGroup) bool {
 	x, y := a.GetRebalance(), b.GetRebalance()
 	return a.GetGeneration() == b.GetGeneration() && !isRunning(y) && x.GetCause() == y.GetCause() && max(x.GetBeganMs()-y.GetBeganMs(), y.GetBeganMs()-x.GetBeganMs()) <= 1

@@ -10,12 +10,13 @@ import (
 const (
 	defaultPartitions = 50 // of both topics
 	maxPartitions     = 10_000
-	// With this many names, the divisor is the number of partitions in 96 % of all cases, and with many in 99.97 %.
+	// Census computes the greatest common divisor over the ids that it has seen. With fewNames ids, that divisor is the number of
+	// partitions in 96 % of all cases. With manyNames ids, it is in 99.97 %.
 	fewNames, manyNames = 5, 12
 )
 
-// Census finds out how many partitions a coordinator's topic has. The folders do not store this number. But the hash of
-// a name, modulo the number, is the name's partition. So the number divides the difference between each hash and its
+// Census finds out how many partitions a coordinator's topic has, which the folders do not store. The partition of a group or
+// transactional id is its hash modulo the number of partitions. So that number divides the difference between each hash and its
 // partition. The zero value is ready for use.
 type Census struct {
 	divisor int      // the greatest common one of these differences
@@ -50,8 +51,8 @@ func (c *Census) Partitions(found []Partition) int {
 	return least
 }
 
-// Missing returns the numbers below count that are not among the found partitions. It ignores numbers that no real topic
-// has.
+// Missing returns the partition numbers below count that are not in found. It stops at maxPartitions, because no real topic has
+// more.
 func Missing(found []Partition, count int) (missing []int32) {
 	for n := range int32(min(count, maxPartitions)) {
 		if !slices.ContainsFunc(found, func(p Partition) bool { return p[0].Partition == n }) {

@@ -12,7 +12,8 @@ import (
 const (
 	// maxBatch limits a batch, before and after decompression. By default, brokers accept requests of up to 100 MiB.
 	maxBatch = 256 << 20
-	// trustedSize is the largest batch that is loaded before its checksum is known. After damage, it is smallSize.
+	// A batch that is larger than trustedSize is loaded only after its checksum has been verified. Once a segment has shown
+	// damage, that limit drops to smallSize.
 	trustedSize, smallSize = 16 << 20, 16 << 10
 	// tornZeros is the number of zeros at the end of a file that show an unfinished write. Batches often end with a few.
 	tornZeros = 16

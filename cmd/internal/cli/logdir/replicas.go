@@ -31,8 +31,8 @@ type epochStart struct {
 	offset int64
 }
 
-// lacksRecordsOf reports whether another replica has records that this one has lost. That is so if this one is shorter,
-// or if one of its later epochs begins before the end of the other.
+// lacksRecordsOf reports whether the other replica has records that this replica has lost. That is so if this replica is shorter,
+// or if it has a later leader epoch that begins before the other replica ends.
 func (e End) lacksRecordsOf(other End) bool {
 	return !other.isEmpty && (e.Offset < other.Offset || slices.ContainsFunc(e.epochs, func(s epochStart) bool {
 		return other.batchEpoch >= 0 && s.epoch > other.batchEpoch && s.offset < other.Offset
@@ -59,8 +59,8 @@ type Partition []Replica
 func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Partition, error) {
 	logs = slices.DeleteFunc(slices.Clone(logs), func(l Log) bool { return l.Topic != topic })
 	slices.SortStableFunc(logs, func(a, b Log) int { return cmp.Compare(a.Partition, b.Partition) })
-	// A broker marks a folder as stray if the controller does not assign it, also because the metadata was lost. So such
-	// folders count only if they are all that is left.
+	// A broker marks a folder as stray if the controller does not assign that replica to it, which also happens if the metadata
+	// was lost. So stray folders count only if no other folders are left.
 	all := slices.Clone(logs)
 	isUnused := func(l Log) bool {
 		return l.suffix == "stray" && slices.ContainsFunc(all, func(o Log) bool { return o.Partition == l.Partition && o.suffix != "stray" })
@@ -81,7 +81,7 @@ func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Part
 		p := &partitions[len(partitions)-1]
 		*p = append(*p, Replica{l, end})
 		slices.SortStableFunc(*p, func(a, b Replica) int {
-			// A broker that has lost its disk may have led the empty partition in the latest epoch.
+			// An empty replica can have the latest leader epoch, if its broker lost its disk and then became the leader.
 			switch {
 			case a.End.isEmpty && !b.End.isEmpty:
 				return 1

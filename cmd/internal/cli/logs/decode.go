@@ -23,7 +23,8 @@ type decoder struct {
 	offsetValue offsetValue
 }
 
-// decoded is the current record. Keys and values are nil unless the record has one of their kind that can be decoded.
+// decoded is the current record. Each field for a key or a value is nil unless the record has a key or value of that type, and it
+// can be decoded.
 type decoded struct {
 	txn       storage.Txn
 	isControl bool
@@ -55,7 +56,8 @@ func (d *decoder) decode(b *logdir.Batch, r *recordbatch.Record) {
 	d.isNewer = d.isNewer || d.problem != nil && (errors.Is(d.problem, groupmeta.ErrUnknownType) || errors.Is(d.problem, groupmeta.ErrUnknownVersion))
 }
 
-// topicOf recognizes the keys of the coordinators in a segment that was copied out of its folder.
+// topicOf tells from a record's key which coordinator's topic it belongs to. That is needed for a segment that was copied out of
+// its folder.
 func topicOf(key []byte) string {
 	isExactly := func(encoded []byte, err error) bool { return err == nil && bytes.Equal(encoded, key) }
 	if k, err := groupmeta.DecodeKey(key); err == nil && isExactly(k.AppendTo(nil)) {

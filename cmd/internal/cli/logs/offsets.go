@@ -8,9 +8,9 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// Most records are offsets, and those of one commit differ only in their partition, offset and leader epoch. The types in
-// this file keep the other fields of the previous record, decoded and as JSON. The codecs handle each record that differs
-// in more.
+// Most records are offset commits, and the records of one commit differ only in their partition, offset and leader epoch. So the
+// types in this file cache the other fields of the previous record, decoded and as JSON. They call the full codecs only for a
+// record that differs in other fields too.
 
 type offsetKey struct {
 	groupmeta.OffsetCommitKey

@@ -50,8 +50,9 @@ func (d *decoded) appendValue(dst []byte) []byte {
 	return dst
 }
 
-// replaceField replaces the next number or base64 string with this name after the position from, unless value is nil. It
-// also returns the end of the field. Texts cannot look like the name, because their quotes are escaped.
+// replaceField finds the next JSON field with this name after the position from, and replaces its number or base64 string with
+// value. It replaces nothing if value is nil. It also returns the end of the field. No text inside a string can be mistaken for
+// the name, because quotes are escaped there.
 func replaceField(text []byte, from int, name string, value []byte) ([]byte, int) {
 	label := `,"` + name + `":`
 	start := from + bytes.Index(text[from:], []byte(label)) + len(label)

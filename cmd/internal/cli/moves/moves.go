@@ -1,4 +1,5 @@
-// Package moves implements take and give-back, for both kcoord groups and kcoord txns.
+// Package moves implements the commands take and give-back of kcoord groups and kcoord txns. They move groups or transactional
+// ids from the broker to kcoord, and back.
 package moves
 
 import (
@@ -22,17 +23,18 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Kind is the kind of name that a command moves: groups or transactional ids.
+// Kind is what a command moves: groups or transactional ids.
 type Kind interface {
 	noun() string
-	// list returns the names of both owners that match a pattern, and why the broker's may be incomplete.
+	// list returns the matching groups or transactional ids of both kcoord and the broker. The result brokerUnknown says why the
+	// broker's part may be incomplete.
 	list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error)
 	request(to string, names []string) *adminpb.MovesRequest
 	columns() []string
 	row(r *adminpb.MoveReport) []string
 }
 
-// Flags are the arguments of the commands that select names by patterns.
+// Flags are the arguments of the commands that select groups or transactional ids by patterns.
 type Flags struct {
 	Patterns []string `arg:"" name:"pattern" sep:"none" help:"Names, or regular expressions (RE2) that must match the whole name, for example 'orders-.*'."`
 	cli.ChangeFlags
@@ -120,7 +122,7 @@ func (m *move) run(ctx context.Context) error {
 	})
 }
 
-// action says what the planned reports do, for the question to the operator.
+// action describes the plan in a few words, for the question that asks the operator to confirm it.
 func (m *move) action(planned []*adminpb.MoveReport) string {
 	var parts []string
 	cancelled, staying := countCancelled(planned), countStaying(planned)
@@ -183,7 +185,7 @@ func countCancelled(reports []*adminpb.MoveReport) (n int) {
 	return n
 }
 
-// plan returns a report for each name that matches a pattern.
+// plan returns a report for each group or transactional id that matches a pattern.
 func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, error) {
 	selector, err := cli.NewSelector(m.Patterns)
 	if err != nil {
@@ -203,7 +205,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	progress := cli.NewProgress()
 	defer progress.Clear()
 	progress.Begin("planning", int64(len(names)))
-	// Without names, the request only shows whether kcoord can move anything.
+	// Send the request even if nothing has matched. It then only shows whether kcoord can move anything at all.
 	plan, err := receive(ctx, api.PlanMoves, m.kind.request(m.to, names), func(done int, _ *adminpb.MoveReport) {
 		progress.Add(int64(done) - progress.Done)
 	})
@@ -221,7 +223,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	return plan, err
 }
 
-// maxDetailed is the largest number of moves whose steps get a line each.
+// maxDetailed limits the output: if a command moves more groups or transactional ids than this, it does not print each step.
 const maxDetailed = 10
 
 // apply makes the moves, and prints their results.
@@ -261,7 +263,7 @@ func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*admin
 
 type movesCall func(context.Context, *adminpb.MovesRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[adminpb.MovesResponse], error)
 
-// receive returns the last report about each name, even after an error. It calls progress for all reports.
+// receive returns the last report about each group or transactional id, even after an error. It calls progress for all reports.
 func receive(ctx context.Context, call movesCall, req *adminpb.MovesRequest, progress func(done int, r *adminpb.MoveReport)) (last []*adminpb.MoveReport, err error) {
 	stream, err := call(ctx, req)
 	for err == nil {

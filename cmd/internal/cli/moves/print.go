@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// printPlan prints a row for each name that has the other owner. Costs and reasons are long, and many names share them,
-// so they follow the table as numbered notes.
+// printPlan prints a row for each group or transactional id that is not at the requested owner yet. The texts about costs and
+// reasons are long, and many rows share them, so they follow the table as numbered notes.
 func (m *move) printPlan(plan []*adminpb.MoveReport) error {
 	slices.SortFunc(plan, func(a, b *adminpb.MoveReport) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	if m.admin.IsData() {

@@ -75,9 +75,10 @@ func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 	return s.client.Broker(int(node)).RetriableRequest(ctx, req)
 }
 
-// checked runs a read of some groups, or of all groups if the list is empty. It fails if a deposed coordinator may have
-// answered. The client finds its coordinators by itself and keeps them, beginning at the user's address. So the leader
-// epochs that this broker has shown before the first read must still be the highest ones after the read.
+// checked runs a read of some groups, or of all groups if the list is empty. It fails if a former coordinator may have answered.
+// The client finds the coordinators by itself, starting at the user's address, and caches them. So checked compares the leader
+// epochs of __consumer_offsets: those that this broker showed before the first read must still be the highest ones after the
+// read.
 func (b *brokerClient) checked(ctx context.Context, read func() error, groups ...string) error {
 	if b.singleBroker {
 		return read()
@@ -147,8 +148,8 @@ func (b *brokerClient) dial(ctx context.Context, to string) (net.Conn, error) {
 	return b.account.Dial(ctx, to)
 }
 
-// behind maps an advertised address to the broker's own address. The broker behind a sidecar advertises kcoord's
-// address. With that address, kcoord's offsets would be copied to kcoord itself. So the user's address replaces it.
+// behind maps an advertised address to the broker's own address. The broker behind a sidecar advertises kcoord's address, and
+// using it would copy kcoord's offsets to kcoord itself. So behind replaces it with the address that the user has given.
 func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 	if b.singleBroker {
 		return b.address, nil
@@ -277,8 +278,8 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	return nil
 }
 
-// hasOnlyMirrorMember reports whether the mirror's member is known to be alone in a group. Such a group is not in use, so
-// an export removes that member.
+// hasOnlyMirrorMember reports whether a group at the broker certainly has no member except the one that kcoord's mirror has
+// added. Such a group is not in use, so an export removes that member.
 func (b *brokerClient) hasOnlyMirrorMember(ctx context.Context, group string) bool {
 	p, err := cluster.PresenceOf(ctx, b.raw, group, cluster.Query{Depth: cluster.ConsumerMembers})
 	return err == nil && p.HasMirrorMember() && !p.HasClients()

@@ -17,11 +17,12 @@ import (
 )
 
 const (
-	// groupsAtOnce lets the groups share the syncs of the target.
+	// groupsAtOnce is the number of groups that are copied concurrently, so that they share the disk syncs of the target.
 	groupsAtOnce = 64
 	// changesAtOnce limits the target's memory, and the time of each call.
 	changesAtOnce = 50_000
-	// maxUnavailable ends a copy whose target is gone. Single groups can be unavailable too.
+	// maxUnavailable is the number of unavailable groups after which a copy gives up, because its target seems to be gone. A
+	// single group can also be unavailable while the target works.
 	maxUnavailable = 100
 )
 

@@ -93,14 +93,14 @@ func (b *brokerClient) check(ctx context.Context, _ *cli.AdminFlags, copies []gr
 
 func isActive(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
 
-// The notes of changes that do not fit the brokers.
+// The notes for new offsets that do not fit the partitions of the target's brokers.
 const (
 	noPartition = "the broker has no such partition"
 	beyondEnd   = "the partition ends before this offset"
 )
 
-// compareWithTopics adds notes to the changes that do not fit the target's brokers, and warns about them. These brokers
-// belong to another cluster, or have lost records themselves.
+// compareWithTopics adds a note to each new offset that does not fit the partitions of the target's brokers, and warns about
+// them. Such a mismatch means that the brokers belong to another cluster, or have lost records themselves.
 func compareWithTopics(ctx context.Context, target copyTarget, copies []groupCopy) {
 	topics := map[string]bool{}
 	for _, c := range copies {

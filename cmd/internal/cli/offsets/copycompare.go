@@ -22,7 +22,7 @@ type comparison struct {
 	isExport, overwrite bool
 }
 
-// run fills empty copies. A group that kcoord cannot read gets its own error.
+// run compares the offsets of each group, and fills in its plan in copies. A group that kcoord cannot read gets its own error.
 func (c comparison) run(ctx context.Context, copies []groupCopy) error {
 	progress := cli.NewProgress()
 	defer progress.Clear()

@@ -30,7 +30,8 @@ type pendingOffsets struct {
 	until  time.Time // the end of the wait for all groups together
 	// isQuiet has an element for each partition of __consumer_offsets. It is true if no transaction is open there.
 	isQuiet []bool
-	// topics are all partitions of the cluster. A request for all offsets omits those that are only pending.
+	// topics lists all partitions of the cluster. OffsetFetch must name them, because a request for all offsets omits the
+	// partitions that have only a pending offset.
 	topics []kmsg.OffsetFetchRequestTopic
 }
 

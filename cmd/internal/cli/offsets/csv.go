@@ -17,16 +17,17 @@ import (
 // group comes first.
 
 var (
-	// needsMark matches names that a spreadsheet would run as a formula, or that look like slips: empty, or with spaces
-	// around them. In a file, they have an apostrophe before them. Apostrophes that they begin with are skipped, so that
-	// removing the mark is never ambiguous.
+	// needsMark matches the names that get a leading apostrophe in a CSV file. A spreadsheet would run them as a formula, or they
+	// look like mistakes because they are empty or have spaces around them. The pattern skips a name's own leading apostrophes,
+	// so that removing the added one is never ambiguous.
 	needsMark = regexp.MustCompile(`^'*($|[=+\-@＝＋－＠\s\x{feff}])|\s$`)
 	plainCell = regexp.MustCompile(`^[\w.-]+$`)
-	// inQuotes doubles the CR of a line break, because package csv removes one even from a name.
+	// inQuotes escapes a name for a quoted cell. It also doubles the CR of a CRLF, because package csv removes one CR even inside
+	// quotes.
 	inQuotes = strings.NewReplacer(`"`, `""`, "\r\n", "\r\r\n")
 )
 
-// formatCSV returns the new offsets of plans. The function show gets each name last.
+// formatCSV returns the new offsets of plans as CSV. It passes each group and topic through the function show, after quoting it.
 func formatCSV(plans []*adminpb.OffsetsPlan, withGroup bool, show func(string) string) string {
 	cell := func(name string) string {
 		if needsMark.MatchString(name) {
@@ -149,7 +150,7 @@ func parseRow(cells map[string]string) (csvOffset, error) {
 	return o, cmp.Or(err, err2)
 }
 
-// headings maps the letters in the cells of a header to columns. Columns with remarks are ignored.
+// headings maps a header cell, reduced to its letters, to the meaning of its column. Columns with remarks are ignored.
 var headings = map[string]string{
 	"group": "group", "groupid": "group", "consumergroup": "group", "topic": "topic", "topicname": "topic", "partition": "partition",
 	"offset": "offset", "newoffset": "offset", "note": "remark", "comment": "remark",
@@ -179,8 +180,8 @@ func (r csvRow) isHeader() bool {
 
 func (r csvRow) beginsTable() bool { return r.isData() || r.isHeader() }
 
-// findColumns returns the meaning of each cell in a table's first row. It is "" for a column that is empty in all rows
-// of the head.
+// findColumns returns the meaning of each column, judging by the table's first row. The meaning is "" for a column that is empty
+// in all rows of head.
 func findColumns(first csvRow, head []csvRow) (columns, ignored []string, _ error) {
 	var used []int
 	for i, cell := range first.cells {

@@ -73,8 +73,8 @@ func isSyntaxError(err error) bool { return errors.As(err, new(*csv.ParseError))
 // firstEndsWithCR matches text whose first line end outside quotes has no LF.
 var firstEndsWithCR = regexp.MustCompile(`^([^"\r\n]|"[^"]*")*\r+[^\r\n]`)
 
-// openTable returns the first rows of the table in a file, and a function that reads its rows from the same start. The
-// table begins with its header. Without a header, it begins with the file, so that no row is lost.
+// openTable returns the first rows of the table in a file, and a function that reads all its rows, starting with those same rows.
+// The table begins at its header. If there is no header, it begins at the start of the file, so that no row is lost.
 func openTable(text io.Reader) (head []csvRow, next func() (csvRow, error)) {
 	buffered := bufio.NewReaderSize(text, headBytes)
 	start, _ := buffered.Peek(headBytes) // the next read repeats the error
@@ -108,8 +108,9 @@ func openTable(text io.Reader) (head []csvRow, next func() (csvRow, error)) {
 	}
 }
 
-// findSeparator returns the separator with which a table begins first, and the valid rows with that separator. If
-// no separator gives a table, the widest first row gives the best error.
+// findSeparator tries each separator, and returns the one with which a table is recognized earliest in the file. It also returns
+// the valid rows for that separator. If no separator gives a table, it picks the one that splits the first row into the most
+// cells, because that gives the best error.
 func findSeparator(start []byte) (best rune, bestRows []csvRow) {
 	var bestRank []int
 	for _, separator := range ",;\t" {

@@ -53,8 +53,8 @@ func changesTopic(plan *adminpb.OffsetsPlan, topic string) bool {
 
 var deletion = &adminpb.PlanOffsetsRequest_Delete{Delete: true}
 
-// planMatching returns a plan for each matching group that has offsets in the partitions. It asks for plans of all
-// topics, because kcoord refuses to plan for a topic that the group lacks.
+// planMatching returns a plan for each matching group that has offsets in the given partitions. It asks kcoord to plan for all
+// topics of each group, because kcoord refuses a request that names a topic in which the group has no offsets.
 func (d *deleteCommand) planMatching(ctx context.Context, api cli.API, partitions []*adminpb.TopicPartitions) (plans []*adminpb.OffsetsPlan, _ error) {
 	groups, err := groupsWithOffsets(ctx, api, d.Pattern, false)
 	if err != nil {

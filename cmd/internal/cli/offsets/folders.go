@@ -41,7 +41,8 @@ type rescue struct {
 	chosen     []logdir.Replica
 	census     logdir.Census
 	groups     map[string]storedGroup
-	// commits has the transactions that were decided, but whose markers were not all written. It is nil until it is needed.
+	// commits holds the transactions whose commit was decided, but whose markers were not all written, by producer id. It is nil
+	// until it is needed.
 	commits map[int64]txnlog.Value
 	// unknownCommits says which partitions readCommits has not found. It is empty if there are none.
 	unknownCommits string
@@ -80,8 +81,8 @@ func sizeOf(partitions []logdir.Partition) (n int64) {
 	return n
 }
 
-// readIntact reads the most recent replica of a partition. If that is damaged, it begins again with one that is as
-// recent. An older replica would lose commits without a trace, so only the user can choose it.
+// readIntact reads the most recent replica of a partition. If that is damaged, it starts over with another replica that is
+// equally recent. It never falls back to an older replica, which would silently lose commits. Only the user can choose that.
 func (r *rescue) readIntact(ctx context.Context, p logdir.Partition, begin func() func(*logdir.Batch) error) (logdir.Replica, error) {
 	var first error
 	r.OnDamage = nil
@@ -143,8 +144,9 @@ type openTxn struct {
 	timestamp int64
 }
 
-// isPartOf reports whether the batch belongs to a decided transaction. It belongs to a later one if a crash has lost the
-// end of the transaction's log. In transaction version 2, each decision raises the epoch. Before, only the time tells.
+// isPartOf reports whether the batch belongs to the decided transaction. It can also belong to a later transaction of the same
+// producer, if a crash has lost the end of __transaction_state. In transaction version 2, the epoch tells them apart, because
+// each decision raises it. In earlier versions, only the timestamp does.
 func (o openTxn) isPartOf(decided txnlog.Value, partition int32) bool {
 	if !slices.ContainsFunc(decided.TransactionPartitions, func(t txnlog.PartitionsSchema) bool {
 		return t.Topic == logdir.OffsetsTopic && slices.Contains(t.PartitionIds, partition)
@@ -159,7 +161,8 @@ func (o openTxn) isPartOf(decided txnlog.Value, partition int32) bool {
 
 func (p *offsetsReplay) visit(b *logdir.Batch) error {
 	if p.seenGaps != p.gaps {
-		// The skipped place may have had an abort marker. The producer's next commit must not include those offsets.
+		// The damaged bytes that were skipped may have held an abort marker. So abort the open transactions, or a producer's next
+		// commit would include their offsets.
 		p.seenGaps = p.gaps
 		for producer, open := range p.open {
 			p.end(storage.Txn{Producer: producer, Epoch: open.epoch, Kind: storage.Abort})
@@ -234,7 +237,7 @@ func (p *offsetsReplay) finish(ctx context.Context) error {
 				stored.offsets[entity.PartitionOf(topic, partition)] = committedOffset{o.Offset, o.LeaderEpoch, o.Metadata}
 			}
 		})
-		// A group moves if partitions are added to the topic, and its old records stay behind.
+		// If partitions are added to __consumer_offsets, a group can move to another one, and its old records stay behind.
 		if other, exists := p.groups[g.ID()]; !exists || !other.latest.After(stored.latest) {
 			p.groups[g.ID()] = stored
 		}

@@ -27,8 +27,8 @@ var (
 
 const (
 	maxChanges = 2_000_000
-	// readingMemory is Go's soft limit while a file is read, and maxTextBytes limits the text that stays in memory. They let a
-	// command refuse a file in a pod of 1 GiB, beside the server.
+	// readingMemory is Go's soft memory limit while a file is read, and maxTextBytes limits the text that stays in memory. With
+	// these limits, a command can refuse an oversized file even if it shares a pod of 1 GiB with the server.
 	readingMemory = 640 << 20
 	maxTextBytes  = 64 << 20
 	maxRowBytes   = 2 << 20

@@ -31,7 +31,8 @@ type Command struct {
 	Export  exportCommand          `cmd:"" help:"Copy offsets from kcoord to the broker's own coordinator."`
 }
 
-// BeforeApply sets the collector's pace. Otherwise garbage would double the memory of a large plan.
+// BeforeApply makes the garbage collector run more often when the heap is large. Otherwise garbage would double the memory of a
+// large plan.
 func (*Command) BeforeApply() error {
 	memory.Setup()
 	return nil

@@ -16,9 +16,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
-// The tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the first changes
-// of a plan to a function, and leave only the remaining ones in the tree. They return a function that reads the next
-// document, or returns io.EOF.
+// The syntax tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the first changes of
+// a plan to a callback as they parse them, and keep only the remaining changes in the tree. Each reader returns a function that
+// reads the next document, or returns io.EOF.
 
 // chunkBytes is how much YAML is parsed at once. Anchors work only within a chunk.
 const chunkBytes = 1 << 20
@@ -44,7 +44,8 @@ func newYAMLReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.N
 	}
 }
 
-// explainSpaces replaces an error of the parser if a line has something else where YAML needs a space.
+// explainSpaces replaces an error of the parser with a clearer one, if a line has a tab or a no-break space where YAML needs a
+// plain space.
 func explainSpaces(text []byte, err error) error {
 	if line := yamltext.FalseSpace(string(text)); line > 0 {
 		return fmt.Errorf("line %d has a tab or a no-break space: replace it with spaces", line)
@@ -52,8 +53,8 @@ func explainSpaces(text []byte, err error) error {
 	return err
 }
 
-// cutChanges returns a YAML text in which empty lines replace the changes that it has passed to add. The parser has no
-// way to stream a list, so cutChanges finds the items by their indentation.
+// cutChanges passes the changes of a YAML plan to add, and returns the plan's text with empty lines in their place. The parser
+// cannot stream a list, so cutChanges finds the items by their indentation.
 func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ error) {
 	var hasKey, isOver bool
 	var dash []byte      // the start of an item
@@ -90,7 +91,8 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 	}
 }
 
-// addChunk parses items of a list, which follow some lines of their file.
+// addChunk parses some items of a YAML list, and passes each to add. The argument lines is the number of lines before the chunk
+// in its file.
 func addChunk(chunk []byte, lines int, add func(*yaml.Node) error) error {
 	var document yaml.Node
 	if yamltext.NewDecoder(chunk, maxTreeEntries).Decode(&document) != nil {

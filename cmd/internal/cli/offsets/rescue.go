@@ -86,8 +86,8 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 	})
 }
 
-// leaveOutBrokerGroups marks the groups that the new brokers own. The plan cannot compare their offsets, so an import
-// could rewind them.
+// leaveOutBrokerGroups marks the groups that the new cluster's brokers already coordinate, so that the import skips them. The
+// plan cannot compare with their current offsets, so an import could rewind them.
 func (r *rescue) leaveOutBrokerGroups(listed *adminpb.ListGroupsResponse) {
 	if reason := listed.GetBrokerUnknown(); reason != "" {
 		r.Warn("cannot tell whether the broker has later offsets of these groups: %s", reason)

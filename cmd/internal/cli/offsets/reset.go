@@ -76,12 +76,13 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return cmp.Or(err, leftOut) // a script must not take a part for the whole
 }
 
-// lists reports whether flags select the groups, and not their names.
+// lists reports whether --all-groups or --pattern selects the groups, instead of a list of their ids.
 func (r *resetCommand) lists() bool { return r.AllGroups || len(r.Pattern) > 0 }
 
 func (r *resetCommand) isDryRun() bool { return r.DryRun || r.Export && !r.Yes }
 
-// cutLeftOut returns the plans that have changes, and an error that names their offline partitions.
+// cutLeftOut handles the offline partitions that the plans leave out. It drops the plans that have no changes because of them. It
+// returns the other plans, and an error that lists the offline partitions.
 func cutLeftOut(plans []*adminpb.OffsetsPlan) (rest []*adminpb.OffsetsPlan, _ error) {
 	var names []string
 	var cause string
@@ -141,8 +142,8 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 	return plans, err
 }
 
-// keepCurrent turns plans for the ends of the logs into plans for the committed offsets. It leaves out the partitions
-// without an offset. It fails if that leaves nothing of a group or topic that the command names.
+// keepCurrent takes plans that reset to the log end offsets, and turns them into plans that keep the committed offsets. It leaves
+// out the partitions without an offset. It fails if that removes all partitions of a group or topic that the command names.
 func (r *resetCommand) keepCurrent(plans []*adminpb.OffsetsPlan) ([]*adminpb.OffsetsPlan, error) {
 	var skipped []string
 	isKept := map[string]bool{} // by topic, in all plans
@@ -186,8 +187,9 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 	return fmt.Sprintf("%s:%s of group %q", topic, cli.FormatRanges(partitions), plan.GetGroup())
 }
 
-// groupsWithOffsets returns the groups that have offsets. With needsLog, only partitions that may exist count. Without patterns, the
-// broker's groups count only for kcoord watch, because scripts rely on kcoord serve to leave them alone.
+// groupsWithOffsets returns the groups that have offsets. If needsLog is set, it counts only offsets in partitions that may still
+// exist. Without patterns, it includes the broker's groups only if the server is kcoord watch, because scripts rely on kcoord
+// serve to leave them alone.
 func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string, needsLog bool) (groups []string, _ error) {
 	node, err := cli.Call(ctx, api.DescribeNode, &adminpb.DescribeNodeRequest{})
 	if err != nil {

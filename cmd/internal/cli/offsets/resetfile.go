@@ -76,8 +76,8 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 	return plans, nil
 }
 
-// trimGroups removes the spaces around the groups of padded rows. It fails if a group has such spaces in its id, because
-// the row may then mean either group.
+// trimGroups removes the spaces around the group ids in the rows of a CSV file. It fails if a group exists whose id includes
+// those spaces, because the row could then mean either group.
 func (r *resetCommand) trimGroups(ctx context.Context, api cli.API, rows []csvOffset) error {
 	if !slices.ContainsFunc(rows, func(row csvOffset) bool { return row.isPadded }) {
 		return nil

@@ -20,13 +20,15 @@ const (
 	retryTime = time.Minute
 )
 
-// Apply makes the changes, and waits until all partitions are in place. It regularly calls progress with their number.
+// Apply makes the changes, and waits until all partitions are on their new brokers. It regularly calls progress with the number
+// of partitions that have arrived.
 func (p Plan) Apply(ctx context.Context, cluster kmsg.Requestor, progress func(placed, total int)) error {
 	// min.insync.replicas drops before the move and rises after it, so that writes always find enough replicas.
 	if err := p.setMinISR(ctx, cluster, func(t Topic) bool { return t.MinISR < t.OldMinISR }); err != nil {
 		return err
 	}
-	// The cordon also returns after an error or an interrupt. It does not stop a reassignment that Kafka has accepted.
+	// Cordon the brokers again even after an error or an interrupt. A cordon does not stop a reassignment that Kafka has already
+	// accepted.
 	assignErr := p.assign(ctx, cluster)
 	cordonErr := setCordons(context.WithoutCancel(ctx), cluster, p.Cordon, "*")
 	if err := errors.Join(assignErr, cordonErr); err != nil {
@@ -106,7 +108,8 @@ func (p Plan) await(ctx context.Context, cluster kmsg.Requestor, progress func(p
 	}
 }
 
-// countPlaced fails if a partition has another target. A broker with stale metadata causes that error briefly.
+// countPlaced counts the partitions that have reached their new brokers. It fails if a partition is assigned to other brokers
+// than the plan says. A broker with stale metadata can cause that error briefly.
 func (p Plan) countPlaced(ctx context.Context, cluster kmsg.Requestor) (placed, total int, err error) {
 	for _, t := range p.Topics {
 		partitions, err := readPartitions(ctx, cluster, t.Name)

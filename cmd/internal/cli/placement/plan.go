@@ -62,8 +62,9 @@ func (p Plan) IsEmpty() bool {
 // Factor returns how many replicas a partition needs: at least Kafka's default of three, if there are enough brokers.
 func Factor(current, brokers int) int { return min(max(current, 3), brokers) }
 
-// MinISR returns the min.insync.replicas that a topic needs. One replica must be able to stop. Apart from that it needs 2:
-// followers fetch through the leader's sidecar, so they drop out of sync when it dies. With 1, none of them could then lead.
+// MinISR returns the min.insync.replicas that a topic needs. The value is at least 2, unless that would block writes while one
+// replica is stopped. The reason is that followers fetch through the leader's sidecar, so they drop out of sync when the sidecar
+// dies. With a value of 1, none of them could then become the leader.
 func MinISR(current, factor int) int { return min(max(current, 2), max(factor-1, 1)) }
 
 // NewPlan compares the cluster with a goal. It changes nothing.

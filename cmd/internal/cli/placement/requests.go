@@ -43,8 +43,8 @@ type partition struct {
 	hasLeader bool
 }
 
-// readPartitions returns nil if the topic does not exist. It lists the reassignments first, because one that ends between
-// the two requests must not leave its old replicas in the target.
+// readPartitions returns the partitions of a topic, or nil if it does not exist. It lists the reassignments before it reads the
+// metadata. In the other order, a reassignment that ends in between would make its old replicas look like part of the target.
 func readPartitions(ctx context.Context, cluster kmsg.Requestor, topic string) (map[int32]partition, error) {
 	targets, err := readReassignments(ctx, cluster, topic)
 	if err != nil {

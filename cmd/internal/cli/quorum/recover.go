@@ -18,7 +18,7 @@ type recoverCommand struct {
 	cli.ChangeFlags
 }
 
-// recoveryPlan describes a survivor.
+// recoveryPlan describes the surviving node from which a new quorum is made.
 type recoveryPlan struct {
 	NodeID          int32        `yaml:"node_id"`
 	OldClusterID    string       `yaml:"old_cluster_id"`

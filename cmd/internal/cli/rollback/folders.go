@@ -24,7 +24,7 @@ func readFolders(ctx context.Context, s *rollback.Survey, paths []string) error 
 	}
 	defer folders.Clear()
 	folders.OnDamage = func(d logdir.Damage) error {
-		// A replica can be read twice.
+		// Skip duplicates, because a replica can be read twice.
 		if place := (rollback.Damage{File: rollback.Text(d.File), Position: d.Position, Problem: rollback.Text(d.Problem)}); len(s.Damaged) < maxDamaged && !slices.Contains(s.Damaged, place) {
 			s.Damaged = append(s.Damaged, place)
 		}

@@ -24,7 +24,7 @@ func (p *printer) line(format string, args ...any) {
 	p.WriteString(cli.WrapIndented(fmt.Sprintf(format, args...), p.width) + "\n")
 }
 
-// step does not wrap a step with a command, so that the user can copy it.
+// step prints a numbered step. It does not wrap a step that contains a command, so that the user can copy the command.
 func (p *printer) step(number int, text string) {
 	if strings.Contains(text, "--bootstrap-server") {
 		fmt.Fprintf(p, "  %d. %s\n", number, text)

@@ -22,7 +22,7 @@ const (
 	protocolsKey  = "listener.security.protocol.map"
 )
 
-// broker has the settings of a broker before its move.
+// broker holds the settings that a broker has before its listeners move to loopback.
 type broker struct {
 	file *config.PropertiesFile
 	err  error // the first fault of the file; later values may be wrong
@@ -163,7 +163,8 @@ func (b *broker) readEndpoints(controllers []string) {
 	for _, e := range slices.Concat(b.listeners, b.advertised) {
 		b.ports = append(b.ports, e.Port)
 	}
-	// These ports may be in use on another machine, where the quorum needs the same port as here.
+	// Avoid the ports of Kafka's controllers too. They may be in use on another machine, and kcoord's quorum needs the same port
+	// on all machines.
 	for _, key := range []string{"controller.quorum.voters", "controller.quorum.bootstrap.servers"} {
 		for _, voter := range list(b.get(key).text) {
 			if m := portOfVoter.FindStringSubmatch(voter); m != nil {
@@ -206,7 +207,7 @@ func (b *broker) endpoints(key string) (all []endpoint) {
 	return all
 }
 
-// givePort returns the first port from wanted on, in steps of step, that neither the broker nor kcoord has.
+// givePort returns the first port that neither the broker nor kcoord uses. It tries wanted, wanted+step, and so on.
 func (b *broker) givePort(wanted, step int) int {
 	for slices.Contains(b.ports, wanted) {
 		wanted += step
@@ -215,7 +216,8 @@ func (b *broker) givePort(wanted, step int) int {
 	return wanted
 }
 
-// loopbackPorts is below the ports that Linux gives to outgoing connections, which could take the port of a stopped broker.
+// loopbackPorts is the start of the broker's new ports on loopback. It is below the range that Linux uses for outgoing
+// connections, because one of those could take a port while the broker is stopped.
 const loopbackPorts = 19000
 
 func (b *broker) readListener(e endpoint, canonicalName string) listener {
@@ -246,7 +248,8 @@ func (b *broker) readListener(e endpoint, canonicalName string) listener {
 	return l
 }
 
-// allow refuses all other values of a key. They select Java code, which may refuse or rename clients in ways that kcoord cannot copy.
+// allow refuses the broker's file if it sets a key to a value that is not in allowed. Such values select Java code, which may
+// refuse or rename clients in ways that kcoord cannot copy.
 func (b *broker) allow(l listener, page, key string, allowed ...string) {
 	v := b.getFor(l, key)
 	if v.text != "" && !slices.ContainsFunc(allowed, func(a string) bool { return strings.EqualFold(a, v.text) }) {
@@ -254,7 +257,7 @@ func (b *broker) allow(l listener, page, key string, allowed ...string) {
 	}
 }
 
-// passwordMechanisms begins with the preferred one.
+// passwordMechanisms lists the SASL mechanisms that use a password, the preferred one first.
 var passwordMechanisms = []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"}
 
 func (b *broker) mechanism(l listener) string {
@@ -316,8 +319,8 @@ func (l listener) tlsValue(key string) value {
 	return value{}
 }
 
-// account returns the listener at which kcoord's account logs in. It must reach the other brokers there, and should have
-// a name of its own.
+// account returns the listener at which kcoord's account logs in. The account must be able to reach the other brokers on that
+// listener, and should get a principal of its own there.
 func (b *broker) account() listener {
 	rank := func(l listener) int {
 		switch {

@@ -35,7 +35,8 @@ func firstFile(paths ...string) string {
 	return ""
 }
 
-// planCertificates installs the files that the operator has given. For the others, those of an earlier run stay.
+// planCertificates installs the certificate files that the operator has given. If the operator gives no new version of a file,
+// the one from an earlier run stays.
 func (p *Plan) planCertificates() error {
 	given := func(name string) string { return filepath.Join(p.machine.folder, name) }
 	host, installed := p.node.host, p.paths.own
@@ -82,7 +83,8 @@ func (p *Plan) planCertificates() error {
 	return nil
 }
 
-// sharesAuthority reports whether two files have a certificate in common. An unreadable installed file may be replaced by any.
+// sharesAuthority reports whether two files have a certificate in common. It also returns true if the installed file is
+// unreadable, so that any file may replace it.
 func sharesAuthority(given, installed string) bool {
 	old, err := ssl.Open(ssl.Settings{TruststoreLocation: installed})
 	if err != nil {
@@ -112,14 +114,15 @@ func verifyNodeCertificate(files ssl.Settings, host string) (*x509.Certificate, 
 	return stores.Certificate(), err
 }
 
-// planIssuer creates the issuer once, and lets the loopback listeners trust it. It returns its certificate as PEM text.
-// Each machine has its own issuer, because kcoord connects clients only to its own broker.
+// planIssuer creates the authority that issues certificates on behalf of clients, unless it exists, and lets the broker's
+// loopback listeners trust it. It returns the issuer's certificate as PEM text. Each machine has its own issuer, because kcoord
+// connects clients only to its own broker.
 func (p *Plan) planIssuer() (string, error) {
 	path := p.paths.own(issuerFile)
 	text, err := readIfExists(path)
 	if err == nil && text == nil {
 		text, err = newIssuer(p.node.host)
-		// Its key can act as any client, so the group of the operators must not read it.
+		// The issuer's key can impersonate any client, so the operators' group must not be able to read it.
 		p.install(file{path, text, int(p.kcoord.Uid), int(p.kcoord.Gid), 0o600})
 	}
 	if err != nil {
@@ -175,8 +178,8 @@ func pemText(c *x509.Certificate) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
 }
 
-// truststoreWith returns a listener's trust store with one more certificate. The broker's type and password apply to it
-// too, so the move's lines need no password. Java reads PKCS12 also if the type is JKS.
+// truststoreWith returns a listener's trust store with one more certificate. The new store works with the broker's existing type
+// and password, so the new lines for server.properties need no password. Java reads PKCS12 even if the type is JKS.
 func (b *broker) truststoreWith(l listener, issuer *x509.Certificate) ([]byte, error) {
 	password := l.tlsValue("ssl.truststore.password").text
 	stores, err := ssl.Open(ssl.Settings{TruststoreLocation: l.tlsValue(truststoreKey).text, TruststorePassword: password})

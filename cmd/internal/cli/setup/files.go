@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// paths are the folders of the packages.
+// paths are the folders that kcoord's installation packages use.
 type paths struct{ etc, data, dropIns, units string }
 
 func pathsBelow(root string) paths {
@@ -73,7 +73,7 @@ func readIfExists(path string) ([]byte, error) {
 	return append([]byte{}, content...), nil
 }
 
-// record is what a run leaves for later runs.
+// record is the state that a run of kcoord init saves for later runs.
 type record struct {
 	Checksums  map[string][]string `json:"checksums"` // of all that init has written to a path
 	Lines      []line              `json:"lines"`

@@ -15,7 +15,8 @@ type joined struct {
 	Inherited map[string]string `json:"inherited"`
 }
 
-// findQuorum asks the other machines while the data folder is empty. Later runs use the recorded answer, and so derive the same settings.
+// findQuorum asks the other machines for a running quorum, but only while the data folder is empty. Later runs use the recorded
+// answer, and so derive the same settings.
 func (p *Plan) findQuorum(ctx context.Context) error {
 	defer func() { p.node.joined = p.record.Joined }()
 	if p.isFormatted {
@@ -37,14 +38,14 @@ func (p *Plan) findQuorum(ctx context.Context) error {
 	case err != nil:
 		return refuse(brokersPage, "%w", err)
 	}
-	// One more voter makes an even number of them survive one more failure.
+	// A new node becomes a voter if the number of voters is even, because the quorum then survives one more failure.
 	isVoter := slices.ContainsFunc(running.Voters, func(id int32) bool { return int(id) == p.broker.id }) || len(running.Voters)%2 == 0
 	p.record.Joined = &joined{IsVoter: isVoter, Inherited: running.Inherited}
 	return nil
 }
 
-// awaitsMove reports whether kcoord stays stopped, because its start would start the broker. In a cluster that kcoord coordinates, a
-// broker must not serve clients before its move.
+// awaitsMove reports whether kcoord must stay stopped for now, because starting it would also start the broker. In a cluster that
+// kcoord coordinates, a broker must not serve clients before its listeners have moved to loopback.
 func (p *Plan) awaitsMove() bool {
 	return p.node.joined != nil && !p.brokers.isActive() && !p.service.isActive()
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config/properties"
 )
 
-// line is an entry of server.properties that the move changes.
+// line is an entry of server.properties that changes when the broker's listeners move to loopback.
 type line struct {
 	Key    string `json:"key"`
 	Move   string `json:"move"`
@@ -60,8 +60,9 @@ func (b *broker) lines(issuer string) (all []line) {
 
 const overridesKey = "max.connections.per.ip.overrides"
 
-// overridesAfterMove lifts the broker's limit for loopback, from which all clients will come. kcoord applies the limits
-// for their own addresses. The result is empty if loopback has no limit.
+// overridesAfterMove returns the per-address overrides that lift the broker's connection limit for loopback, because all clients
+// will come from there. kcoord itself applies the limits for the clients' real addresses. The result is empty if loopback has no
+// limit.
 func (b *broker) overridesAfterMove() string {
 	all := list(b.get(overridesKey).text)
 	others := slices.DeleteFunc(slices.Clone(all), func(entry string) bool {
@@ -95,8 +96,8 @@ func join[T any](all []T, separator string, text func(T) string) string {
 	return strings.Join(texts, separator)
 }
 
-// undoMove gives the entries of a moved broker their earlier values, so that a later run derives the same as the first.
-// It reports whether the file has a line of the move.
+// undoMove restores the values that the file's entries had before the broker moved to loopback. A later run of init thus derives
+// the same settings as the first. It reports whether any entry had its value from after the move.
 func undoMove(file *config.PropertiesFile, lines []line) (hasMoved bool) {
 	withoutSpaces := func(text string) string { return strings.Join(strings.Fields(text), "") }
 	for _, l := range lines {

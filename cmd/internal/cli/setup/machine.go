@@ -91,7 +91,8 @@ func (m Machine) unit(ctx context.Context, name string) (unit, error) {
 
 func (u unit) isActive() bool { return u["ActiveState"] == "active" }
 
-// unitName has no characters that a shell or systemd would interpret in the drop-ins.
+// unitName matches the unit names that are safe in the drop-in files, because neither a shell nor systemd interprets their
+// characters.
 var unitName = regexp.MustCompile(`^\w[\w.@:-]*\.service$`)
 
 func (m Machine) brokerUnit(ctx context.Context, name string) (unit, error) {

@@ -179,7 +179,8 @@ func (p *Plan) planGroups(ctx context.Context) error {
 			if err != nil {
 				return usererror.Errorf("the user kcoord cannot read %s: add it to the group %d, which is not in /etc/group", path, id)
 			}
-			// The broker's user may be able to name any file in its settings.
+			// Add kcoord only to a group that the broker's user is in. That user may be able to edit the broker's settings, and
+			// so name any file.
 			if p.brokerUser.Uid != 0 && id != p.brokerUser.Gid && !slices.Contains(p.brokerUser.Groups, id) {
 				return usererror.Errorf("the user kcoord cannot read %s, and the broker is not in the group %s: give the file the broker's group, or add kcoord to that group yourself", path, group.Name)
 			}
@@ -217,7 +218,7 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// A moved broker's file no longer shows what its clients use. For example, it has no TLS.
+	// Once the broker has moved to loopback, its file no longer shows what its clients use. For example, it has no TLS.
 	lines := p.broker.lines(issuer)
 	if p.hasMoved && !slices.Equal(lines, p.record.Lines) {
 		return refuse(ownPortPage, "the listeners in %s have changed since the broker's move: edit kcoord's settings by hand, and copy a new certificate to %s",
@@ -253,7 +254,8 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkFit fails if the broker would cut off its clients by the move, because kcoord's settings expect another one.
+// checkFit fails if kcoord's settings do not match the broker's planned listeners on loopback. Moving the broker there would cut
+// off its clients.
 func checkFit(c config.Config, b *broker) error {
 	for _, l := range b.clients {
 		fits := func(own config.Listener) bool {
@@ -266,7 +268,7 @@ func checkFit(c config.Config, b *broker) error {
 	return nil
 }
 
-// password returns the one in the operator's file, or else the installed one, or else asks.
+// password returns the password from the operator's file, or else the installed password. If there is neither, it asks for one.
 func (p *Plan) password(installed string) (password string, err error) {
 	where := p.options.AccountPasswordFile
 	switch {
@@ -358,7 +360,8 @@ func (p *Plan) planService(context.Context) error {
 	case !p.awaitsMove() && (!isEnabled || !p.service.isActive()):
 		p.command("Enable and start kcoord.", nil, "see `journalctl -u kcoord`", reload, []string{"systemctl", "enable", "--now", kcoordUnit})
 	}
-	// systemd stops a broker that is tied to an inactive kcoord, and kcoord may have exited since its start.
+	// Check that kcoord is still running before the broker is tied to it. systemd stops a broker that is tied to an inactive
+	// unit.
 	isTied := slices.Contains(strings.Fields(p.brokers["BindsTo"]), kcoordUnit)
 	if !isTied && !p.awaitsMove() {
 		p.command("", nil, "see `journalctl -u kcoord`", []string{"systemctl", "is-active", kcoordUnit})
@@ -370,7 +373,8 @@ func (p *Plan) planService(context.Context) error {
 	return nil
 }
 
-// restoreOnFailure keeps a node that has worked from restarting with files that have failed the step.
+// restoreOnFailure makes a step write the earlier files back if it fails. Otherwise a node that was working could restart with
+// the files that caused the failure.
 func (s *step) restoreOnFailure(files []file) {
 	run := s.run
 	s.run = func(ctx context.Context, out io.Writer) error {

@@ -73,7 +73,7 @@ func (p *Plan) printSettings(w io.Writer) {
 	}
 }
 
-// PrintNextSteps shows the broker's lines for the move, and those that undo it.
+// PrintNextSteps shows the lines for server.properties that move the broker to loopback, and those that move it back.
 func (p *Plan) PrintNextSteps(w io.Writer) {
 	wait := "kcoord wait"
 	if p.node.admin != adminPort {

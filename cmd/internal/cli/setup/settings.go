@@ -101,7 +101,8 @@ func (n node) address(host string) string { return config.Address{Host: host, Po
 // nodeName is the alternative name with which certificates.sh marks a node's certificate.
 const nodeName = "urn:kcoord:node"
 
-// principals also admits later machines, but only if the authority marks its nodes. It may have issued other certificates too.
+// principals returns the principals that may act as nodes of the quorum. They cover machines that join later only if the
+// authority marks the certificates of nodes with nodeName, because it may have issued other certificates too.
 func (n node) principals() (all []string) {
 	for _, host := range n.hosts {
 		all = append(all, principalOf(host))
@@ -146,7 +147,8 @@ func settings(b *broker, n node, at paths) string {
 	}), "\n")
 }
 
-// ownerSettings leaves all names to the brokers, unless the quorum has decided otherwise before this machine came.
+// ownerSettings returns the settings that leave all groups and transactional ids to the brokers. A machine that joins a running
+// quorum gets that quorum's settings instead.
 func ownerSettings(j *joined) (all []setting) {
 	if j == nil {
 		return []setting{{"", "The brokers stay the coordinators until you remove these lines."}, {"broker.groups", ".*"}, {"broker.transactional.ids", ".*"}}
@@ -181,7 +183,8 @@ func clientSettings(b *broker) []setting {
 	for _, l := range b.clients {
 		for _, v := range l.tls {
 			text := config.Reference(l.ownKey(v.name))
-			// The move adds the issuer to the listener's own trust store, and kcoord's port must not trust it.
+			// The broker's trust store for this listener will also contain the issuer after the move to loopback. kcoord's port
+			// must not trust the issuer.
 			switch isTrust := v.name == truststoreKey || v.name == trustedTextKey; {
 			case v.isFromVariable, isTrust && v.Key != v.name:
 				text = v.text

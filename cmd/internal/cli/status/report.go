@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// report is the output of -o json. A nil pointer means that a value is unknown, or that a watch has no such thing.
+// report is the output of -o json. A nil pointer means that a value is unknown, or does not apply to kcoord watch.
 type report struct {
 	Healthy   bool      `yaml:"healthy"` // Attention and Unknown are empty
 	Setup     setup     `yaml:"setup"`
@@ -24,7 +24,7 @@ type report struct {
 	Findings  *findings `yaml:"findings"`
 	Attention []problem `yaml:"attention"`
 	Unknown   []gap     `yaml:"unknown"`
-	// NotVerified does not count for Healthy.
+	// NotVerified has no influence on Healthy.
 	NotVerified []string `yaml:"not_verified"`
 }
 
@@ -58,7 +58,7 @@ type versions struct {
 	Cluster       *string `yaml:"cluster_metadata_version"`
 }
 
-// owners counts names by their owner.
+// owners counts how many groups or transactional ids kcoord coordinates, and how many the broker does.
 type owners struct {
 	Kcoord *int32 `yaml:"kcoord"`
 	Broker *int32 `yaml:"broker"`
@@ -75,7 +75,7 @@ type findings struct {
 	AgeMs  int64 `yaml:"age_ms"`
 }
 
-// gap names the parts that are unknown or incomplete for one reason.
+// gap lists the parts of the status that are unknown or incomplete for the same reason.
 type gap struct {
 	Parts  []string `yaml:"parts"`
 	Reason string   `yaml:"reason"`

@@ -19,11 +19,11 @@ const (
 	maxHeight    = 22
 	defaultWidth = 80
 	minWidth     = 40
-	// maxGapLines limits the reasons why parts are unknown.
+	// maxGapLines limits the lines that say why parts of the status are unknown.
 	maxGapLines = 5
 	// shortProblem limits the lines of each problem's text, if the problems do not fit otherwise.
 	shortProblem = 3
-	// oldFindings is the age from which the screen says how old the findings are.
+	// oldFindings is how old the findings must be before the screen shows their age.
 	oldFindings = 10 * time.Second
 
 	wideCommand = "kcoord status -o wide"
@@ -127,7 +127,8 @@ func (s screen) wholeProblem(p problem) []string {
 	return lines
 }
 
-// shortenedProblem cuts a long text. It then leads to the whole text, which may say what to do before the problem's command.
+// shortenedProblem cuts a long problem text. It replaces the problem's command with one that shows the whole text, because that
+// text may list steps to take first.
 func (s screen) shortenedProblem(p problem) []string {
 	if whole := s.wholeProblem(p); s.height(whole) <= shortProblem+1 {
 		return whole
@@ -144,7 +145,7 @@ func (s screen) shortenedProblem(p problem) []string {
 	return append(lines, "    "+command)
 }
 
-// leftOut says where to find the problems after the first few.
+// leftOut tells the user where to find the problems that the screen does not show.
 func leftOut(r *report, shown int) (lines []string) {
 	if shown < len(r.Attention) {
 		lines = append(lines, "There is more: "+wideCommand)

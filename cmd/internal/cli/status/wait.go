@@ -104,7 +104,8 @@ func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
 				_, _ = fmt.Fprintf(w.progress, "Waiting: %s.\n", text)
 			}
 		}
-		// A server that is stopping can look like a mistake in the flags, but not for long.
+		// A server that is stopping can briefly cause the same error as a mistake in the flags. So such an error counts only if
+		// it repeats.
 		if repeats++; repeats == steadyRounds && (obstacle == nil || usererror.Is(obstacle)) {
 			return obstacle
 		}
@@ -191,8 +192,8 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	return "", nil
 }
 
-// checkOwnsNothing stops a rolling restart that would send kcoord's clients to the brokers, as after a tool has restored
-// server.properties.
+// checkOwnsNothing stops a rolling restart that would send kcoord's clients to the brokers' own coordinators. That can happen
+// after a tool has restored the old server.properties.
 func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	if len(w.portsAtBroker) == 0 {
 		return nil
@@ -212,7 +213,8 @@ func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	return err
 }
 
-// checkQuorum compares the voters with the previous round, because a follower of a busy leader always lacks a few entries.
+// checkQuorum returns a reason to wait for the quorum, or "". A voter has caught up if it has the entries that were committed in
+// the previous round. The current round would be too strict, because a follower of a busy leader always lacks a few entries.
 func (w *waiter) checkQuorum(quorum *adminpb.DescribeQuorumResponse) (reason string) {
 	if quorum.GetLeaderId() < 0 {
 		return "the quorum has no leader"

@@ -11,8 +11,8 @@ import (
 
 // verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.
 //
-// Waiting adds no replica, so the other partitions are a refusal unless the operator allows their topics. Partitions with one
-// replica are only named, because their outage is intended.
+// More waiting would add no replica. So verdict returns a refusal for partitions that the restart may stop, unless the operator
+// allows their topics. It only lists partitions with one replica, because their outage is intended.
 func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	var lines, refused []string
 	for _, risk := range []struct {

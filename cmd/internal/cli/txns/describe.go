@@ -130,7 +130,7 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 	return a.PrintTable(partitionTable(x.GetPartitions()), "")
 }
 
-// formatWaitingMove returns "" if no move waits.
+// formatWaitingMove describes the pending change of a transactional id's owner. It returns "" if there is none.
 func formatWaitingMove(x *adminpb.DescribedTransaction) string {
 	switch {
 	case x.GetWaitingFor() == "":

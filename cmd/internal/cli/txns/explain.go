@@ -55,7 +55,8 @@ func (e *explainCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// isUnknownID reports whether kcoord has neither an id nor its history. The broker may own all unknown names.
+// isUnknownID reports whether an error means that kcoord has neither the transactional id nor its history. The error may also say
+// that the broker owns the id, because the broker may own all ids that kcoord does not know.
 func isUnknownID(err error) bool {
 	return status.Code(err) == codes.NotFound || status.Code(err) == codes.FailedPrecondition
 }
@@ -69,7 +70,8 @@ func listIDs(ctx context.Context, api cli.API, pattern string) (ids []string, _ 
 	return slices.Compact(ids), err
 }
 
-// idsOfGroup may lack ids, because an ordinary commit does not store its transactional id.
+// idsOfGroup returns the transactional ids that are known to belong to a group. Some may be missing, because an ordinary commit
+// does not store its transactional id.
 func idsOfGroup(ctx context.Context, api cli.API, group string) ([]string, error) {
 	const ofStreams = `-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}-[0-9]+` // the process and the thread
 	ids, err := listIDs(ctx, api, regexp.QuoteMeta(group)+ofStreams)
@@ -98,7 +100,8 @@ func idsOfGroup(ctx context.Context, api cli.API, group string) ([]string, error
 	return slices.Compact(ids), nil
 }
 
-// explainAll prints the id with the latest event last. It returns the error none if kcoord knows none of the ids.
+// explainAll explains several transactional ids, and prints the one with the latest event last. If kcoord knows none of the ids,
+// it returns the error in the argument none.
 func explainAll(ctx context.Context, a *cli.AdminFlags, api cli.API, ids []string, none error) error {
 	var all []*adminpb.ExplainTransactionResponse
 	for _, id := range ids {
@@ -163,8 +166,8 @@ func printExplanation(a *cli.AdminFlags, resp *adminpb.ExplainTransactionRespons
 	return nil
 }
 
-// otherSide names the client that an event has fenced, or the one that has the id. It is empty if that client is unknown,
-// or if the event's sentence names it.
+// otherSide describes the second client of an event: the one that was fenced, or the one that now holds the transactional id. It
+// returns "" if that client is unknown, or if the event's text already names it.
 func otherSide(ev *adminpb.TransactionEvent) string {
 	if ev.GetOtherClientId() == "" && ev.GetOtherClientHost() == "" || ev.GetRule() == "timeout" {
 		return ""

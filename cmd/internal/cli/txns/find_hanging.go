@@ -53,7 +53,8 @@ func printHanging(a *cli.AdminFlags, resp *adminpb.FindHangingResponse) error {
 	return incomplete
 }
 
-// hangingAdvice has no complete command for a transaction that kcoord may have committed.
+// hangingAdvice says how to end each hanging transaction. If kcoord may have committed a transaction, the advice gives only the
+// flags, and leaves the choice between commit and abort to the operator.
 func hangingAdvice(hanging []*adminpb.HangingTransaction) (text string) {
 	var aborts, doubts strings.Builder
 	for _, x := range hanging {

@@ -86,7 +86,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// warnOfFailedMoves prints each reason once, because many ids may share it.
+// warnOfFailedMoves warns of the transactional ids that have failed to change their owner. It prints each reason once, because
+// many ids may share it.
 func warnOfFailedMoves(all []*adminpb.ListedTransaction) error {
 	isPrinted := map[string]bool{"": true}
 	for _, x := range all {
@@ -101,7 +102,8 @@ func warnOfFailedMoves(all []*adminpb.ListedTransaction) error {
 	return nil
 }
 
-// warnOfUnknownBypasses prints nothing if the list of the broker's ids has its own warning.
+// warnOfUnknownBypasses warns if kcoord cannot tell whether producers bypass it. It prints nothing if the list of the broker's
+// ids has its own warning.
 func warnOfUnknownBypasses(resp *adminpb.ListTransactionsResponse) error {
 	if resp.GetBypassUnknown() == "" || resp.GetBrokerUnknown() != "" {
 		return nil

@@ -202,8 +202,8 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.Down
 	return errors.Join(printLost(r), d.PrintNote(undoOfDowngrade(r, plan, d.ConnectionFlags())))
 }
 
-// undoOfDowngrade says how to undo a finished downgrade. The plan counts too, because the rewrite misses the losses of records
-// that clients replace first.
+// undoOfDowngrade says how to undo a finished downgrade. It considers the losses in the plan as well as those that the rewrite
+// reports, because the rewrite does not see a record that a client has replaced first.
 func undoOfDowngrade(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
 	upgrade := "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {

@@ -79,7 +79,8 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 	return nil
 }
 
-// hasOnlyOldTxns reports whether a single node keeps its log, and needs the checks of a restore for its transactional ids.
+// hasOnlyOldTxns reports whether a single node keeps its own log in the undo, but gets deleted transactional ids back. Those ids
+// need the same checks as after a restore.
 func hasOnlyOldTxns(undo *datafolder.Undo) bool {
 	return undo.HasOldTxns && undo.Unusable == nil && undo.LastEntry.Index == 0
 }

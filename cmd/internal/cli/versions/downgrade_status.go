@@ -68,7 +68,7 @@ func printClusterFeatures(c *adminpb.ClusterFeatures) {
 	}
 }
 
-// printRefusal prints a row for each name, and the reasons as numbered notes.
+// printRefusal prints a row for each group or transactional id that has blocked a downgrade, and the reasons as numbered notes.
 func (d *downgradeStatusCommand) printRefusal(r *adminpb.RefusedDowngrade) error {
 	if r == nil {
 		return nil

@@ -9,13 +9,15 @@ import (
 	"github.com/kcoord/kcoord/internal/net/localuser"
 )
 
-// SharedPort is the port of a listener with sidecar.takes.port. The broker has it until it moves to the listener's upstream.
+// SharedPort is the port of a listener with sidecar.takes.port. The broker listens on it until the broker moves to the listener's
+// upstream address.
 type SharedPort struct {
 	l        config.Listener
 	upstream string
 	user     localuser.User
 
-	// Only Inspect uses these fields. A socket keeps its protocol, and the broker logs each probe with the wrong one.
+	// These fields cache the latest probe, and only Inspect uses them. A socket never changes its protocol, and the broker logs
+	// each probe that uses the wrong protocol.
 	probed  localuser.Socket
 	mistake error
 }
@@ -26,7 +28,8 @@ func OpenSharedPort(l config.Listener) (*SharedPort, error) {
 	return &SharedPort{l: l, upstream: l.Upstream.Servers[0], user: g.User}, err
 }
 
-// Moved returns the broker's socket at the upstream, or false if the broker's user has none there. It opens no connection.
+// Moved returns the socket on which the broker listens at the upstream address. It returns false if the broker's user has no
+// socket there. It opens no connection.
 func (p *SharedPort) Moved() (localuser.Socket, bool) {
 	s, exists := localuser.ListeningAt(p.upstream)
 	return s, exists && s.BelongsTo(p.user) == nil
@@ -39,8 +42,8 @@ type Finding struct {
 	Mistake error
 }
 
-// Inspect finds the broker, and checks that server.properties has both edits of the move or neither. It is not safe for
-// concurrent use.
+// Inspect finds out where the broker listens. Moving the broker takes two edits of server.properties, and Inspect checks that the
+// broker runs with both or with neither. It is not safe for concurrent use.
 func (p *SharedPort) Inspect(ctx context.Context) (f Finding) {
 	behind, hasBehind := localuser.ListeningAt(p.upstream)
 	front, hasFront := localuser.ListeningAt(p.l.Listen)
@@ -71,7 +74,8 @@ func otherUserAt(address string, cause error) error {
 	return fmt.Errorf("%s: %w: stop the process that listens there, or correct sidecar.broker.user", address, cause)
 }
 
-// probe returns the mistake if a socket of the broker answers only with the wrong protocol.
+// probe returns the error in the argument mistake if the broker's socket answers to the protocol of wrong, but not to that of
+// right.
 func (p *SharedPort) probe(ctx context.Context, s localuser.Socket, address string, right, wrong config.Upstream, mistake error) error {
 	if right.Protocol == wrong.Protocol {
 		return nil

@@ -31,8 +31,9 @@ func NodeIDOfHost(c config.Config) int32 {
 	return int32(id)
 }
 
-// Discover returns the first voters for an empty folder, or nil if the node must join the others. Only the first of the
-// bootstrap servers may begin a quorum, so that two nodes cannot begin two. It waits until it has asked enough others.
+// Discover returns the first voters for an empty data folder, or nil if the node must join the others. Only the first of the
+// bootstrap servers may begin a quorum, so that two nodes cannot begin separate quorums. On that node, Discover waits until it
+// has asked enough other nodes.
 func Discover(ctx context.Context, c config.Config, m datafolder.Membership, waiting func(error)) ([]datafolder.Voter, error) {
 	c.Quorum.Advertise = ownAddress(c)
 	switch position := slices.Index(c.Quorum.BootstrapServers, c.Quorum.Advertise); {

@@ -20,8 +20,8 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// inheritedKeys decide who coordinates a new name, and whose commits are refused. Each leader applies its own values, so a new
-// node needs those of the others.
+// inheritedKeys are the settings that decide who coordinates a new group or transactional id, and whose commits are refused. Each
+// leader applies its own values, so a new node needs the same values as the others.
 var inheritedKeys = []string{"broker.groups", "broker.transactional.ids", "transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups"}
 
 // Inherited returns the values of inheritedKeys, with "" for a default.

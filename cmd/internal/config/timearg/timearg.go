@@ -38,7 +38,8 @@ var layouts = func() (compiled []*regexp.Regexp) {
 }()
 
 var (
-	// Each length covers the years 2001 to 2286 in its unit. Other lengths are more likely a mistake than a time.
+	// The accepted numbers of digits cover the years 2001 to 2286, in seconds and in milliseconds. A number of another length is
+	// more likely a mistake than a time.
 	epoch         = regexp.MustCompile(`^(?:@|CreateTime:|LogAppendTime:)?(\d{10})(?:(\d{3})|\.(\d+))?$`)
 	bareNumber    = regexp.MustCompile(`^-?[\d.]+$`)
 	dayOrMonth    = regexp.MustCompile(`^\d\d?[./-]\d\d?[./-]\d\d`)
@@ -51,8 +52,8 @@ var (
 	rangeEnd       = regexp.MustCompile(`(?i)^((to|until|-) |[–—] ?|-\d\d?:\d\d:)\d|^-\d[\d:]* ?[ap]m`)
 )
 
-// Parse parses a time, or a duration before now. A time without a zone is in UTC, as for kafka-consumer-groups. Without a
-// date it is today's, and without a year it is within the past twelve months. The zone "local" is that of now.
+// Parse parses a time, or a duration before now. A time without a zone is in UTC, as for kafka-consumer-groups. A time without a
+// date is today's, and a date without a year is within the past twelve months. The zone "local" is that of the argument now.
 func Parse(value string, now time.Time) (time.Time, error) {
 	at, err := parse(normalize(value), now)
 	if err != nil {

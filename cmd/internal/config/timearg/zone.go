@@ -9,7 +9,8 @@ import (
 	_ "time/tzdata" // the container image has no files of zones
 )
 
-// abbreviations has a place that uses each one. CST, IST, BST and others are missing, because they have several meanings.
+// abbreviations maps each abbreviation of a time zone to a place that uses it. CST, IST, BST and others are left out, because
+// they have several meanings.
 var abbreviations = map[string]string{
 	"WET": "Europe/Lisbon", "WEST": "Europe/Lisbon", "CET": "Europe/Berlin", "CEST": "Europe/Berlin", "EET": "Europe/Athens", "EEST": "Europe/Athens",
 	"MSK": "Europe/Moscow", "HKT": "Asia/Hong_Kong", "JST": "Asia/Tokyo", "KST": "Asia/Seoul",
@@ -51,7 +52,7 @@ func parseZone(text string, local *time.Location) (zone, error) {
 	return zone{}, fmt.Errorf("has the unknown or ambiguous zone %q: use UTC, local, an offset like +02:00, or a name like Europe/Berlin", text)
 }
 
-// instant returns the time at which the zone's clocks show what wall shows in UTC.
+// instant interprets the date and the time of day of wall, which is given in UTC, as a local time in the zone.
 func (z zone) instant(wall time.Time) (time.Time, error) {
 	var found []time.Time
 	for _, near := range []time.Duration{-day, day} { // the offsets before and after a change of the clocks

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// past is the judged history of a group.
+// past holds a group's history, and the mistakes that package restore has found in it.
 type past struct {
 	events   []history.Event
 	offsets  map[entity.TopicPartition]int64 // the current ones
@@ -23,7 +23,7 @@ type past struct {
 	logs     lag.Ranges                      // of their topics, as far as they are known
 }
 
-// storedKinds are the kinds of events from which accidents follow.
+// storedKinds are the kinds of history events that are needed to find a group's accidents.
 var storedKinds = append([]history.Kind{history.Dismissal}, restore.Evidence...)
 
 func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rules, logs inspect.LogRanges) (*past, error) {
@@ -55,8 +55,8 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 	return p, nil
 }
 
-// isHarmless reports whether a change concerns only records that are gone anyway. Either their topics were deleted, or an undo or a cure
-// has moved the offsets up to the starts of their logs.
+// isHarmless reports whether a change of offsets concerns only records that no longer exist. That is so if their topics were
+// deleted, or if an undo or a cure has moved the offsets no further than the log start offsets.
 func isHarmless(ctx context.Context, e *history.Event, logs inspect.LogRanges) bool {
 	ranges, err := logs.SharedRanges(ctx, topicsOf(e))
 	return !slices.ContainsFunc(e.Changes, func(c history.Change) bool {
@@ -80,7 +80,7 @@ func topicsOf(e *history.Event) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// accident describes the latest mistake that an undo can reverse, or else the latest one.
+// accident describes the group's latest mistake that an undo can reverse. If there is none, it describes the latest mistake.
 func (p *past) accident(id string) *lag.Accident {
 	a := &lag.Accident{Cleared: p.clearedAt()}
 	for i := range p.mistakes {
@@ -106,7 +106,7 @@ func (p *past) accident(id string) *lag.Accident {
 	return a
 }
 
-// changeAt returns the change with a time, or nil.
+// changeAt returns the change of the group's offsets that happened at the given time, or nil.
 func (p *past) changeAt(id string, at time.Time) *restore.GroupChange {
 	for _, c := range p.changes(id) {
 		if c.At.Equal(at) {
@@ -120,7 +120,7 @@ func (p *past) changes(id string) []restore.GroupChange {
 	return restore.ChangesOf(id, p.events, func(restore.Partition) bool { return true })
 }
 
-// clearedAt returns the value of lag.Accident.Cleared.
+// clearedAt returns the time at which a confirmed deletion left the group without offsets, or zero.
 func (p *past) clearedAt() time.Time {
 	if len(p.offsets) > 0 {
 		return time.Time{}

@@ -21,8 +21,8 @@ type Accident struct {
 	Events []history.EventID
 }
 
-// List reads the accidents of some groups, also those that a later one hides. With a time, it returns only the accident at that
-// time, and those that the same command has caused in other groups.
+// List returns the accidents of some groups, including those that a later accident hides in the findings. If at is not zero, List
+// returns only the accident at that time, and those that the same command has caused in other groups.
 func (t *Tracker) List(ctx context.Context, n *coordinator.Node, ids []string, at time.Time) ([]Accident, error) {
 	accidents, changes := make([][]Accident, len(ids)), make([][]restore.GroupChange, len(ids))
 	logs := newLogCache(t.brokers, nil)
@@ -51,7 +51,8 @@ func (t *Tracker) List(ctx context.Context, n *coordinator.Node, ids []string, a
 	}), nil
 }
 
-// dismissible returns the accidents of a group, newest first. Only a cure ends went-past-refused, because it also needs a restart.
+// dismissible returns the accidents of a group that an operator may dismiss, newest first. It leaves out the kind
+// went-past-refused, which needs `kcoord groups cure` and a restart of the application.
 func (p *past) dismissible(id string) (all []Accident) {
 	for i, m := range p.mistakes {
 		if r := p.describe(i); r.Kind() != diagnosis.WentPastRefused {
@@ -62,7 +63,7 @@ func (p *past) dismissible(id string) (all []Accident) {
 	return all
 }
 
-// sharedTimes returns, by group, the times of the changes that belong to the same command as the change at a time.
+// sharedTimes finds the command that made the change at the given time. It returns the times of that command's changes, by group.
 func sharedTimes(changes []restore.GroupChange, at time.Time) map[string][]time.Time {
 	times := map[string][]time.Time{}
 	for _, b := range restore.Batches(changes) {

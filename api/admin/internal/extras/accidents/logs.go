@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
-// Brokers finds the starts of logs. After an error, the returned ranges count nevertheless.
+// Brokers finds the start offsets of partitions. The ranges that it returns together with an error are still valid.
 type Brokers interface {
 	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
 }
@@ -16,7 +16,7 @@ type Brokers interface {
 // brokerTimeout is the time for which one round may ask the brokers. Accidents must be reported while a broker hangs.
 const brokerTimeout = 1500 * time.Millisecond
 
-// newLogCache returns the ranges for one round.
+// newLogCache returns a cache of the partitions' start and end offsets, for one round of the search for accidents.
 func newLogCache(brokers Brokers, known lag.Ranges) *inspect.RangeCache {
 	deadline := time.Now().Add(brokerTimeout)
 	ask := func(ctx context.Context, topics []string) (lag.Ranges, error) {

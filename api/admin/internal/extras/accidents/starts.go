@@ -20,7 +20,7 @@ type seenStart struct {
 	since   time.Time
 }
 
-// ForgetOtherStarts forgets the starts of all topics but these.
+// ForgetOtherStarts forgets the log start offsets of all topics that are not in logs.
 func (t *Tracker) ForgetOtherStarts(logs lag.Ranges) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -42,8 +42,8 @@ func (t *Tracker) RememberStarts(logs lag.Ranges) {
 	}
 }
 
-// compareCommits stores the log starts that recent commits have passed. It keeps a commit for the next round if the brokers
-// have not answered.
+// compareCommits finds the recent commits that have moved an offset past the start of its log, and stores those log starts. It
+// keeps a commit for the next round if the brokers have not answered.
 //
 // REQUIRES: roundLock held.
 func (t *Tracker) compareCommits(ctx context.Context, m *term) {
@@ -89,13 +89,14 @@ func (t *Tracker) compareSome(ctx context.Context, m *term, commits []history.Wr
 	return left
 }
 
-// mayPassStart reports whether a change can have passed deleted records. It ignores a step over a single offset, which is usually a
-// transaction marker, and the topics that Kafka Streams purges.
+// mayPassStart reports whether a change of an offset may have skipped deleted records. It ignores a step over a single offset,
+// which is usually a transaction marker. It also ignores the topics that Kafka Streams purges.
 func mayPassStart(c history.Change) bool {
 	return c.Before.Offset >= 0 && c.After.Offset > c.Before.Offset+1 && !restore.IsPurged(c.Topic)
 }
 
-// passedStarts returns the log starts that a commit has passed. The logs are newer than the commit.
+// passedStarts returns the log start offsets that a commit has moved the group past. The ranges in logs were read after the
+// commit.
 func (t *Tracker) passedStarts(e *history.Event, logs lag.Ranges) (passed []history.LogStart) {
 	const slack = 2 * time.Second // for the broker's clock, and for the marker of a transaction
 	heldUntil := e.At.Add(-slack)
@@ -116,7 +117,8 @@ func (t *Tracker) passedStarts(e *history.Event, logs lag.Ranges) (passed []hist
 			s.Offset, s.WasSeenBefore = seen.offset, true
 		case !passes(log.Start):
 			continue
-		// An application may delete the records that it has committed, and a poll stands for many of its commits.
+		// An application may delete records after it has committed their offsets. Also, one event from a poll of the broker can
+		// cover many such commits.
 		case log.Start == c.After.Offset, e.Source == history.BrokerPoll && c.Committer <= history.SameCommitter:
 			continue
 		}

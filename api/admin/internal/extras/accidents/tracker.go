@@ -31,13 +31,14 @@ import (
 )
 
 const (
-	// interval is the time between two rounds while no group waits.
+	// interval is the time between two rounds while no group is queued for a read of its history.
 	interval = 2 * time.Second
 	// maxReads is the number of groups whose history one round reads.
 	maxReads = 200
-	// maxRefreshes is the number of groups without new events that a report reads again. Their consumers may have caught up.
+	// maxRefreshes limits how many groups Report reads again although they have no new events. Their consumers may have caught
+	// up.
 	maxRefreshes = 50
-	// readers run at once, because each read waits for the sync of its shard.
+	// readers is the number of concurrent reads of the history. Each read waits for the sync of its shard.
 	readers = 8
 	// roundTimeout limits a round in the background.
 	roundTimeout = 10 * time.Second
@@ -122,12 +123,13 @@ func (t *Tracker) Run(ctx context.Context) {
 	}
 }
 
-// CheckCommits compares the latest commits with their logs at once.
+// CheckCommits checks now, instead of in the next round, whether the latest commits have skipped deleted records.
 func (t *Tracker) CheckCommits(ctx context.Context, n *coordinator.Node) {
 	_ = t.round(ctx, n, func(*term) error { return nil }) // the commits stay suspicions until a later round
 }
 
-// Report returns the groups that have a recent accident or may have one. The logs are current, and may lack topics.
+// Report returns the groups that have a recent accident or may have one. The argument logs holds current offset ranges, and need
+// not cover all topics.
 func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Ranges) (map[string]*lag.Accident, error) {
 	err := t.round(ctx, n, func(m *term) error {
 		err := t.listStored(ctx, m)
@@ -196,7 +198,7 @@ func (t *Tracker) takeNews(m *term) {
 	}
 }
 
-// listStored enqueues the groups with events of earlier starts and leaders.
+// listStored enqueues the groups whose events were written before this node opened, by an earlier process or leader.
 func (t *Tracker) listStored(ctx context.Context, m *term) error {
 	if m.isListed {
 		return nil
@@ -229,7 +231,7 @@ func (t *Tracker) enqueue(m *term, id string) *group {
 	return g
 }
 
-// enqueueStale enqueues the groups with accidents that were not read for the longest time.
+// enqueueStale enqueues some of the groups that have accidents. It picks those whose history was read least recently.
 func (t *Tracker) enqueueStale(m *term) {
 	var stale []*group
 	rules := t.Rules()
@@ -247,7 +249,8 @@ func (t *Tracker) enqueueStale(m *term) {
 	}
 }
 
-// readQueued reads the first groups of the queue. A group goes to its end after an error, or with an undecided event.
+// readQueued reads the history of the first groups in the queue. A group returns to the end of the queue if the read fails, or if
+// one of its events cannot be judged yet.
 func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (hasReadAll bool) {
 	batch := m.queue[:min(len(m.queue), maxReads)]
 	m.queue = m.queue[len(batch):]
@@ -294,7 +297,7 @@ func (t *Tracker) setResult(m *term, id string, a *lag.Accident) {
 	m.results[id] = a
 }
 
-// prune forgets the groups whose history says nothing about the present.
+// prune forgets the groups that have no recent accident, commit by a tool or deletion, unless they are queued.
 func (t *Tracker) prune(m *term) {
 	since := time.Now().Add(-diagnosis.ResetWindow)
 	t.mu.Lock()

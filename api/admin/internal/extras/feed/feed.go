@@ -1,11 +1,11 @@
 // Package feed lists the events of all groups.
 //
 // An event can only be judged with the whole history of its group, and that takes too long for many groups in one call. So a
-// window keeps the judged events of a query. Each call reads groups for a short time, and says how many remain. Later calls read only
-// the groups that have changed. Nothing runs between calls.
+// cache, called a window, keeps the judged events of a query. Each call reads groups for a short time, and says how many remain.
+// Later calls read only the groups that have changed. Nothing runs between calls.
 //
-// Similar events are folded in two steps. A run has those of one group, and a series has the runs of one or many groups. Each
-// series becomes one Entry.
+// Similar events are merged in two steps. First, the similar events of one group form a run. Then the runs of one or many groups
+// form a series. Each series becomes one Entry.
 package feed
 
 import (
@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// maxWindows are kept, each until no call has used it for maxIdle.
+	// The Feed caches the results of up to maxWindows queries. It drops a result that no call has used for maxIdle.
 	maxWindows = 6
 	maxIdle    = 2 * time.Minute
 )

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// A group's similar events become one entry if they are more than maxRepeats. Its rebalances always do.
+	// More than maxRepeats similar events of a group are merged into one entry. Its rebalances are always merged.
 	maxRepeats = 5
 	// Similar events of more than maxGroups groups become one entry, if each follows the previous one within maxPause.
 	maxGroups = 10
 	maxPause  = time.Minute
-	// maxResetPause is shorter, so that two runs of a tool get two entries.
+	// maxResetPause replaces maxPause for resets. It is shorter, so that two runs of a tool get two entries.
 	maxResetPause = 10 * time.Second
 )
 
@@ -65,7 +65,7 @@ func compareRuns(a, b *run) int {
 	return cmp.Compare(a.group, b.group)
 }
 
-// runsOf folds the events of a group, which are sorted by time.
+// runsOf merges the similar events of a group into runs. The events must be sorted by time.
 func runsOf(id string, events []history.Event) (runs []*run) {
 	similar := map[unique.Handle[signature]][]*history.Event{}
 	for i := range events {
@@ -89,7 +89,7 @@ func runsOf(id string, events []history.Event) (runs []*run) {
 	return runs
 }
 
-// encode leaves out the members of a rebalance, except the presumed one.
+// encode serializes an event. Of the members that joined or left in a rebalance, it keeps only the presumed cause.
 func encode(e history.Event) []byte {
 	if e.Rebalance != nil {
 		r := *e.Rebalance
@@ -106,7 +106,7 @@ type series []*run
 
 func (s series) latest() *run { return s[len(s)-1] }
 
-// groups returns the ids, the latest first.
+// groups returns the ids of the groups in a series, starting with the group of the latest event.
 func (s series) groups() (ids []string) {
 	seen := make(map[string]bool, len(s))
 	for _, r := range slices.Backward(s) {
@@ -133,7 +133,7 @@ func (s series) entry() Entry {
 	return e
 }
 
-// fold returns at most limit entries, oldest first, and their number without the limit.
+// fold merges similar runs into entries. It returns at most limit entries, oldest first, and the total number of entries.
 func fold(runs []*run, limit int) (entries []Entry, total int) {
 	slices.SortFunc(runs, compareRuns)
 	var all []series
@@ -168,7 +168,8 @@ func fold(runs []*run, limit int) (entries []Entry, total int) {
 	return entries, len(all)
 }
 
-// latestOfEachKind lets the kinds take turns until the limit is reached. The result is sorted by time.
+// latestOfEachKind keeps at most limit series. It takes the latest series of each kind of event, then the second latest of each
+// kind, and so on. The result is sorted by time.
 func latestOfEachKind(all []series, limit int) (kept []series) {
 	kindOf := func(s series) history.Kind { return s.latest().signature.Value().kind }
 	byTime := func(a, b series) int {

@@ -11,14 +11,15 @@ import (
 
 var undoneKinds = []history.Kind{history.Reset, history.Rewind, history.OffsetsDeleted, history.GroupDeleted}
 
-// canUndo reports whether a series is a change that an undo of many groups reverses. Groups that keep repeating an event have no
-// single change.
+// canUndo reports whether an undo of many groups can reverse the events of a series. It cannot if the groups keep repeating the
+// event, because then there is no single change to reverse.
 func (s series) canUndo(latest *history.Event) bool {
 	return latest.Standing == history.Fact && slices.Contains(undoneKinds, latest.Kind) && latest.Origin().IsReversibleForMany() &&
 		!latest.Sender().IsMember() && s.latest().count <= maxRepeats
 }
 
-// UndoCommand returns the command that reverses an entry of many groups, or "". The pattern is that of the entry's list.
+// UndoCommand returns the command that reverses an entry of many groups, or "". The argument pattern is the group pattern of the
+// query that listed the entry.
 func (e *Entry) UndoCommand(pattern string) string {
 	if !e.canUndo {
 		return ""

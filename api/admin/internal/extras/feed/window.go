@@ -21,11 +21,13 @@ const (
 	readTime  = 2 * time.Second
 	batchSize = 64
 	readers   = 8
-	// Ordinary commits and retention can change a judgement without an event. So each call reads maxRechecks groups again whose
-	// list has a commit or a warning, and as many others that are older than recheckAge.
+	// Ordinary commits and retention can change how an event is judged, and they write no new event. So each call reads some
+	// groups again: up to maxRechecks groups that have a commit event or a warning, and up to maxRechecks others that were last
+	// read more than recheckAge ago.
 	maxRechecks = 32
 	recheckAge  = time.Minute
-	// A caller that follows gets the same list for restFactor times as long as it took to compute, but at most for maxRest.
+	// A caller that sets Query.Follows gets a cached list. The list is reused for restFactor times as long as it took to compute,
+	// but at most for maxRest.
 	restFactor = 30
 	maxRest    = 10 * time.Second
 	// maxRebalances limits the rebalances and refused commits that are read for one group.
@@ -34,7 +36,7 @@ const (
 	maxBytes = 64 << 20
 )
 
-// window has the judged events of all groups that match a query. Successive calls fill it, and then keep it current.
+// window caches the judged events of all groups that match a query. Successive calls fill it, and then keep it current.
 type window struct {
 	node    *coordinator.Node
 	brokers inspect.LogRanges
@@ -109,7 +111,7 @@ func (w *window) enqueue(g *group) {
 	}
 }
 
-// enqueueChanged enqueues the groups with new events, and those with events that have left the range.
+// enqueueChanged enqueues the groups that have new events, or events that are now outside the query's time range.
 func (w *window) enqueueChanged(ctx context.Context, q Query) (err error) {
 	since := q.Since.UnixMilli()
 	for id, g := range w.groups {
@@ -138,7 +140,7 @@ func (w *window) enqueueChanged(ctx context.Context, q Query) (err error) {
 	return err
 }
 
-// enqueueRechecks relies on the random order of the map, so that each group gets its turn.
+// enqueueRechecks enqueues a few groups to be read again. The map's random order ensures that each group is picked eventually.
 func (w *window) enqueueRechecks() {
 	doubtful, old, limit := 0, 0, time.Now().Add(-recheckAge)
 	for _, g := range w.groups {

@@ -34,7 +34,7 @@ const longOpen = 10 * time.Second
 // directly before the open one. Consumers do not read markers, so their offset may be that of the marker.
 func hasReached(offset, stable int64) bool { return offset == stable || offset+1 == stable }
 
-// blockerFinder finds the open transactions that consumers wait for, and their names.
+// blockerFinder finds the open transactions that consumers wait for, and their transactional ids.
 type blockerFinder struct {
 	inspector *inspect.Inspector
 	brokers   Brokers
@@ -98,8 +98,9 @@ func (d *Details) block(p entity.TopicPartition, by Blocking) {
 	d.Blocking = append(d.Blocking, &by)
 }
 
-// blockersAt returns the open transactions at the positions of late groups. After an error, some are missing or have no name.
-// A blocked group is then still found to be stuck, because its offset does not move.
+// blockersAt returns the open transactions at the offsets of the groups that are late. After an error, some transactions are
+// missing or lack their transactional id. A blocked group is still reported as stuck in that case, because its offset does not
+// move.
 func (f blockerFinder) blockersAt(ctx context.Context, snapshot *lag.Snapshot) map[lag.Position]*diagnosis.Blocker {
 	stable, _ := f.brokers.StableOffsets(ctx, snapshot.LateEnds)
 	if len(stable) == 0 {
@@ -126,7 +127,8 @@ func (f blockerFinder) blockersAt(ctx context.Context, snapshot *lag.Snapshot) m
 	return blockers
 }
 
-// firstOpen returns the first open transaction in each partition. Only kcoord's transactions have names.
+// firstOpen returns the first open transaction in each partition. It sets the transactional id only if kcoord coordinates the
+// transaction.
 func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicPartition) (map[entity.TopicPartition]*Blocking, error) {
 	if len(partitions) == 0 {
 		return nil, nil

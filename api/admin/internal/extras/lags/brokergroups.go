@@ -14,7 +14,7 @@ const (
 	// lists the mirror's copies of kcoord's groups, which can be many.
 	minReuse    = 2 * time.Second
 	reuseFactor = 20
-	// maxStale is how long a list is still used after that time, while the next one is not ready.
+	// maxStale is how long an expired list of groups is still used while the next list is not ready.
 	maxStale = time.Minute
 )
 

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// A chart has between minSteps and maxSteps steps. Groups with many partitions get fewer, so that the brokers are
-	// asked for about maxEnds ends.
+	// A chart has between minSteps and maxSteps steps. Groups with many partitions get fewer steps, so that one chart asks the
+	// brokers for about maxEnds end offsets.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
 	// These timeouts limit the waits for the brokers. An unfinished search continues in the background.
 	chartGroupTimeout  = 2 * time.Second
@@ -40,8 +40,8 @@ type ChartPoint struct {
 	Seconds *float64
 }
 
-// Chart compares the offsets in a group's history with the ends that its partitions had at those times.
-// Times are in milliseconds since 1970. With zeros, it covers the last hour.
+// Chart computes a group's past lag from the offsets in its history and the end offsets that its partitions had at those times.
+// The arguments since and until are in milliseconds since 1970. If they are zero, the chart covers the last hour.
 func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Chart, error) {
 	now := time.Now().UnixMilli()
 	until = min(cmp.Or(until, now), now)
@@ -107,8 +107,8 @@ func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition
 // unsubscribed stands for the offset in a topic that the group has left. It is beyond every record, so it gives no lag.
 const unsubscribed = math.MaxInt64
 
-// clearUnsubscribed ends the lag in the topics that the group has left. The history has no subscriptions, so a partition counts
-// until its offset has reached the current one.
+// clearUnsubscribed removes the lag in the topics that the group has left. The history does not say when the group left them. So
+// a partition keeps its lag up to the point at which its offset equals the current committed offset.
 func clearUnsubscribed(points []point, current []Partition) {
 	left := map[timeline.Partition]int64{}
 	for _, o := range current {
@@ -126,7 +126,7 @@ func clearUnsubscribed(points []point, current []Partition) {
 	}
 }
 
-// eventsOfRange returns the events of a range, from the last sample before it on.
+// eventsOfRange returns a group's events in a time range. They start with the last sample of its offsets before that range.
 func eventsOfRange(ctx context.Context, node *coordinator.Node, id string, since, until int64) ([]history.Event, error) {
 	last, err := node.GroupHistory(ctx, id, history.Query{Until: time.UnixMilli(since), Kinds: []history.Kind{history.Progress}, Last: 1})
 	if err != nil {

@@ -30,10 +30,11 @@ type logHistory interface {
 	SampleSpacing(age time.Duration) time.Duration
 }
 
-// measure returns the lag at some points. If it is unknown or incomplete at some of them, it also returns the most important reason.
+// measure returns the lag at some points of a chart. If the lag is unknown or incomplete at some points, it also returns the most
+// important reason.
 //
-// The stored samples before and after a point bound the end of a partition. While the brokers have the records, they tell the exact
-// end. Otherwise it is interpolated.
+// The stored samples before and after a point give bounds for a partition's end offset. The brokers supply the exact end offset
+// if they still have the records. Otherwise the end offset is interpolated.
 func (s *Service) measure(ctx context.Context, past logHistory, points []point, current []Partition, now int64) (measured []ChartPoint, unknown string) {
 	c := chart{points: points, read: readTopics(current), now: now, hasAges: s.Logs.HasAges()}
 	failure := c.findLogs(ctx, s.Logs, past)
@@ -54,7 +55,7 @@ func (s *Service) measure(ctx context.Context, past logHistory, points []point, 
 	return measured, firstReason
 }
 
-// chart has the questions to the history and the brokers for some points, and their answers.
+// chart holds the work on one chart: its points, its queries to the history and the brokers, and their answers.
 type chart struct {
 	points       []point
 	read         map[string]bool // the topics that the group reads now
@@ -66,7 +67,7 @@ type chart struct {
 	uncommitted []timeline.Partition
 }
 
-// chartPartition is a partition with a current range or with samples.
+// chartPartition is a partition whose offset range is known from the brokers or from stored samples.
 type chartPartition struct {
 	timeline.Query                // the questions to the brokers
 	hasRange       bool           // the brokers have reported Query.Log
@@ -95,7 +96,8 @@ func (c *chart) findLogs(ctx context.Context, brokers Brokers, past logHistory) 
 	return cmp.Or(rangesErr, storedErr)
 }
 
-// findEndsAndAges searches the brokers' logs. The ends come first, because only an offset below its end has an age.
+// findEndsAndAges searches the brokers' logs for past end offsets, and then for the ages of the committed offsets. The ends come
+// first, because only an offset below the end has an age.
 func (c *chart) findEndsAndAges(ctx context.Context, finder *timeline.Finder) (hasTimedOut bool) {
 	ctx, cancel := context.WithTimeout(ctx, linesTimeout)
 	defer cancel()
@@ -139,7 +141,7 @@ func (c *chart) findPartitions(ctx context.Context, past logHistory, logs lag.Ra
 	return failure
 }
 
-// findLines sends the partitions' questions to the brokers, and keeps the answers in their lines.
+// findLines sends each partition's query to the brokers, and stores the answer in the partition's timeline.Line.
 func (c *chart) findLines(ctx context.Context, finder *timeline.Finder) {
 	var asked []*chartPartition
 	var queries []timeline.Query
@@ -153,7 +155,7 @@ func (c *chart) findLines(ctx context.Context, finder *timeline.Finder) {
 	}
 }
 
-// askForEnds adds the times at which only the brokers know the exact end to each partition's questions.
+// askForEnds adds to each partition's query the times at which only the brokers know its exact end offset.
 func (c *chart) askForEnds() {
 	for _, q := range c.partitions {
 		for i, p := range c.points {
@@ -164,8 +166,9 @@ func (c *chart) askForEnds() {
 	}
 }
 
-// isSettled reports whether the stored samples give the best possible end at a point. That is so if they agree, if the offset had
-// reached the higher one, or if the brokers have deleted those records.
+// isSettled reports whether the stored samples suffice for the end offset at a point, so that the brokers need not be asked. They
+// suffice if the samples before and after the point agree, if the group's offset had reached the higher sample, or if the brokers
+// have deleted the records up to it.
 func (q *chartPartition) isSettled(point int, offset int64) bool {
 	s := q.stored[point]
 	return s.isKnown && s.high <= max(s.low, offset, q.Log.Start)
@@ -188,7 +191,8 @@ func (p point) lacks(partition timeline.Partition) bool {
 	return !has
 }
 
-// askForAges adds the offsets that had lag to each partition's questions. It needs the answers to askForEnds.
+// askForAges adds to each partition's query the committed offsets that had lag. The brokers must have answered the queries of
+// askForEnds first.
 func (c *chart) askForAges() {
 	for _, q := range c.partitions {
 		for i, p := range c.points {
@@ -233,7 +237,7 @@ func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, un
 	return end, ""
 }
 
-// lagAt returns the lag in a partition at a point. It has no partitions if the group had no offset there, or if the topic is gone.
+// lagAt returns the lag in a partition at a point. The result is empty if the group had no offset there, or if the topic is gone.
 func (c *chart) lagAt(q *chartPartition, point int) (_ lag.Total, unknown string) {
 	p, s := c.points[point], q.stored[point]
 	offset, isCurrent := c.offsetIn(q, point)

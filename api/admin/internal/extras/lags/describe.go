@@ -29,7 +29,8 @@ func (d *Details) Lost() (records int64) {
 	return records
 }
 
-// Describe returns the details of each group. The groups need their offsets, and share the requests to the brokers.
+// Describe returns the details of each group. The caller must have read the groups' offsets. All groups share the requests to the
+// brokers.
 func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Details {
 	return s.describe(ctx, groups, s.Inspector)
 }
@@ -73,7 +74,7 @@ func shareFailure(partitions []Partition) error {
 	return nil
 }
 
-// appendOthers appends the missing partitions of the group's topics, if they have records.
+// appendOthers appends the partitions of the group's topics that have records but are not in the list yet.
 func appendOthers(partitions []Partition, s *lag.Subscription, logs lag.Ranges) []Partition {
 	has := make(map[entity.TopicPartition]bool, len(partitions))
 	for _, p := range partitions {

@@ -20,7 +20,7 @@ import (
 // suspects are the groups and topics of a snapshot that may have a finding. Investigate gathers more facts only for them.
 type suspects struct {
 	lateTopics map[string]bool // some group is late in them, so their retention time matters
-	// late has the late groups whose history matters.
+	// late lists the groups that are late, and whose history must be read.
 	late   []string
 	silent []silentGroup
 
@@ -65,7 +65,8 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 	return found
 }
 
-// lastingProblem returns the problem of a group's mirror, unless the restart of a broker may explain it.
+// lastingProblem returns the problem with copying a group's offsets to the broker. It returns "" if a broker's restart may
+// explain the problem.
 func lastingProblem(s coordinator.MirrorStatus) string {
 	const brokerRestart = 2 * time.Minute
 	if s.Bypass == "" && s.Age < brokerRestart {

@@ -49,8 +49,9 @@ func (s *Service) StartJudge(ctx context.Context) func() Judge {
 	}
 }
 
-// Verdict judges a group. Only the shared snapshot has the facts for all findings. It is not used for a moving group, whose
-// offsets may be incomplete there.
+// Verdict returns the lag of a group and the facts for its findings. Only the shared snapshot has the facts for all findings. But
+// Verdict ignores that snapshot while the group moves between kcoord and the broker, because the snapshot may lack some of its
+// offsets.
 func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 	if j.Snapshot != nil && l.MovingTo == "" {
 		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
@@ -134,7 +135,7 @@ func (v *Verdict) Rule() lag.Rule {
 	return lag.Rule{IsIgnored: v.facts.IsIgnored, LateAfter: v.facts.LateAfter}
 }
 
-// CatchUpSeconds returns the result of diagnosis.CatchUp, or nil.
+// CatchUpSeconds returns the estimated time until the group has no lag, or nil if there is no estimate.
 func (v *Verdict) CatchUpSeconds() *float64 {
 	if left, isKnown := diagnosis.CatchUp(&v.facts, v.at); isKnown {
 		return new(max(left.Round(time.Second).Seconds(), 1))

@@ -19,18 +19,19 @@ const (
 	// A round lasts at least minLogInterval, and pausePerLog for each partition. That limits the work of the brokers.
 	minLogInterval = time.Second
 	pausePerLog    = time.Millisecond
-	// maxLogInterval applies if samples are rarer. A loss of records is certain only if kcoord saw the log's start before.
+	// maxLogInterval is the time between two rounds if samples are stored less often than this. The rounds are still needed,
+	// because a loss of records is certain only if kcoord saw the log's start offset beforehand.
 	maxLogInterval = time.Minute
 	// After a slow scan of all groups, the next one waits for scanRest times as long as it took.
 	scanRest = 200
 	// maxIdleTopics is the number of unchanged topics that get a sample in one round. They take turns.
 	maxIdleTopics = 100
-	// topicsPerStep are written together, and topicsPause lies between two such steps.
+	// The samples of topicsPerStep topics are written together. The sampler pauses for topicsPause between two such writes.
 	topicsPerStep = 100
 	topicsPause   = 400 * time.Millisecond
 )
 
-// logSampler stores the ranges of the topics in which groups have offsets. It belongs to one node.
+// logSampler stores the start and end offsets of the topics for which groups have committed offsets. It belongs to one node.
 type logSampler struct {
 	node       *coordinator.Node
 	logs       *Logs
@@ -45,8 +46,8 @@ type sampledTopic struct {
 	storedAt int64             // the time of the latest stored sample
 }
 
-// SampleLogs adds the ranges of logs to the history, and gives their starts to the tracker of accidents. It runs until the
-// context ends.
+// SampleLogs adds the start and end offsets of partitions to the history, and passes the start offsets to the accident tracker.
+// It runs until the context ends.
 func (s *Service) SampleLogs(ctx context.Context) {
 	var sampler logSampler
 	for pause := minLogInterval; wait.Sleep(ctx, pause) == nil; {
@@ -69,8 +70,8 @@ func (s *Service) SampleLogs(ctx context.Context) {
 	}
 }
 
-// round asks the brokers for the ranges of all topics once, and returns the number of their partitions.
-// It logs no failure, because the chart names the missing ends.
+// round asks the brokers once for the offset ranges of all sampled topics, and returns the number of their partitions. It logs no
+// failure, because the lag chart itself reports missing end offsets.
 func (s *logSampler) round(ctx context.Context, began time.Time) (partitions int) {
 	if !began.Before(s.nextScan) {
 		s.findTopics()

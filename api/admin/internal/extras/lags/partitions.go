@@ -32,15 +32,16 @@ type Partition struct {
 	Lag          lag.Total
 	IsReadDenied bool // markers count as lag
 
-	// These are the records after the offset that still exist, and those that were deleted. Unlike Lag, they also count in a topic
-	// that the group has left.
+	// unread counts the records after the offset that still exist, and lost counts those that were deleted. Unlike Lag, both are
+	// also set for a topic that the group has left.
 	unread, lost int64
 }
 
-// Lost is like lag.Topic.Lost.
+// Lost returns the number of records that were deleted before the group committed their offsets. It is 0 in a topic that the
+// group has left.
 func (p *Partition) Lost() int64 { return p.lost - p.UnassignedLost() }
 
-// UnassignedLost is like lag.Topic.UnassignedLost.
+// UnassignedLost is like Lost, but counts only in a topic that the group has left.
 func (p *Partition) UnassignedLost() int64 {
 	if !p.IsUnsubscribed {
 		return 0
@@ -48,7 +49,8 @@ func (p *Partition) UnassignedLost() int64 {
 	return p.lost
 }
 
-// Unassigned is like lag.Topic.Unassigned.
+// Unassigned returns the number of unread records if the group has members and none of them has this partition. Otherwise it is
+// 0.
 func (p *Partition) Unassigned() int64 {
 	switch {
 	case p.Log == nil, !p.IsUnassigned:
@@ -176,7 +178,7 @@ func eachPartition(groups [][]Partition) iter.Seq[*Partition] {
 	}
 }
 
-// measure sets the log and the lag. Without a line, the age of waiting records is unknown.
+// measure sets the partition's offset range and lag. If line is nil, the age of the unread records is unknown.
 func (p *Partition) measure(log lag.Range, line *timeline.Line, now int64) {
 	p.Log = &log
 	if p.Offset < 0 {

@@ -18,9 +18,9 @@ import (
 
 // The past of a group is the part of its facts that comes from its history: see lag.Past.
 const (
-	// maxPasts is the number of groups whose history one computation reads. The others keep their previous result.
+	// maxPasts limits how many groups' histories one computation of the lag reads. The other groups keep their previous result.
 	maxPasts = 200
-	// pastReaders run at once, because each read waits for the sync of its shard.
+	// pastReaders is the number of concurrent reads of the history. Each read waits for the sync of its shard.
 	pastReaders = 8
 	// maxPastEvents limits the rebalances and the samples of one read.
 	maxPastEvents = 200
@@ -135,8 +135,8 @@ func hasTopics(g *lag.Group) bool {
 	return false
 }
 
-// recentRebalances returns the rebalances that can be a fault. In a group without topics, they must change the members,
-// because Connect's workers rebalance twice for each new connector.
+// recentRebalances returns the recent rebalances that may indicate a fault. In a group without topics, a rebalance counts only if
+// a member joined or left, because Kafka Connect's workers rebalance twice for each new connector.
 func recentRebalances(events []history.Event, hasTopics bool, now time.Time) (recent []diagnosis.Rebalance) {
 	for _, e := range events {
 		if e.Rebalance == nil || now.Sub(e.At) >= diagnosis.RebalanceWindow {
@@ -188,7 +188,7 @@ func findStanding(samples []history.Event, slowest diagnosis.Partition, late ite
 
 // progressOf compares the offset of a partition with its samples.
 func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) (progress diagnosis.Progress) {
-	// A pace needs a span with several commits, but must be recent.
+	// The commit rate is measured over a time span that is long enough for several commits, and short enough to be recent.
 	const minSpan, maxSpan = 30 * time.Second, 15 * time.Minute
 	isStill := true
 	for _, e := range slices.Backward(samples) {

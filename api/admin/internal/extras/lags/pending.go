@@ -20,8 +20,8 @@ import (
 
 // A consumer asks for stable offsets when it gets its partitions. It reads nothing while a transaction has a pending offset for one of them.
 
-// maxPolledPending is the number of polled groups that one computation asks for pending offsets. The watcher does not
-// see the transactions of a group that it polls, so each needs a request.
+// maxPolledPending limits how many groups one computation of the lag asks the broker about pending offsets. A group needs such a
+// request if the watcher polls it, because polls do not show transactions.
 const maxPolledPending = 50
 
 // silentGroup is a group with members that commits nothing in some partition. A pending offset may be the cause.
@@ -44,7 +44,8 @@ func silentGroupOf(g *lag.Group) (_ silentGroup, isSilent bool) {
 	return s, g.Uncommitted > 0
 }
 
-// pendingBlockers returns the transactions whose pending offsets block some groups. After an error, some are missing or have no name.
+// pendingBlockers returns the transactions whose pending offsets block some groups. After an error, some transactions are missing
+// or lack their transactional id.
 func (s nodeSource) pendingBlockers(ctx context.Context, groups []silentGroup) map[string]*diagnosis.Blocker {
 	f := blockerFinder{inspect.Of(s.node), s.logs}
 	var polled []*silentGroup
@@ -78,8 +79,9 @@ func (s nodeSource) pendingBlockers(ctx context.Context, groups []silentGroup) m
 	return blockers
 }
 
-// blocks reports whether a transaction with a pending offset explains a silent group. It does if it has the standing partition, or has
-// been open for long. The short transactions with which other members commit their partitions do not count.
+// blocks reports whether a transaction with a pending offset explains why a group commits nothing. It does if its pending offset
+// is for the stalled partition, or if it has been open for diagnosis.Late. So the short transactions in which other members
+// commit their offsets do not count.
 func blocks(b *diagnosis.Blocker, hasStandingPartition bool) bool {
 	isLong := !b.Started.IsZero() && time.Since(b.Started) >= diagnosis.Late
 	return hasStandingPartition || isLong
@@ -122,7 +124,8 @@ func (f blockerFinder) pollPending(ctx context.Context, b cluster.Brokers, group
 	}
 }
 
-// producersOfOffsets returns the result of soleProducer for each partition of __consumer_offsets, or nil after a failure.
+// producersOfOffsets returns, for each partition of __consumer_offsets, the producer of its only long transaction, or -1. It
+// returns nil after a failure.
 func (f blockerFinder) producersOfOffsets(ctx context.Context, b cluster.Brokers) (producers []int64) {
 	topic, _, err := cluster.New(b).Topic(ctx, txn.OffsetsTopic)
 	if err != nil {

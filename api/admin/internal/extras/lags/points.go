@@ -29,8 +29,8 @@ type point struct {
 
 // plot chooses the points of a chart.
 //
-// Between two samples, the offsets of a busy group are unknown, and the older sample would show lag that never was. So
-// there are points between events only if the next sample is overdue, which means that the offsets have not moved.
+// The offsets of a busy group are unknown between two samples, and repeating the older sample would show a false lag. So plot
+// adds points between events only if the next sample is overdue, which means that the offsets have not moved.
 type plot struct {
 	since, until int64                // the time that the chart covers
 	step         int64                // points between events are at its multiples, so that later calls ask for the same ones
@@ -105,8 +105,8 @@ func isAboutConsumers(e history.Event) bool {
 	return e.Kind == history.Rebalanced || e.Kind == history.Committed
 }
 
-// addFirstStep adds a point directly before a commit and one at it, if no offset had moved since the previous event.
-// The history can store a tool's reset as such a commit.
+// addFirstStep adds two points for a commit: one just before it, and one at its time. It does so only if no offset has moved
+// between the previous event and the commit. The history can store a tool's reset as such a commit.
 func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 	before, after := apply(nil, e)
 	if len(before) == 0 || !maps.EqualFunc(before, p.current.offsets, isSameOffset) {
@@ -120,8 +120,8 @@ func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 	return true
 }
 
-// followConsumers holds the offsets of a reset until the first consumer joins or commits. Otherwise the chart would show a lag that
-// falls from the reset to the next sample.
+// followConsumers keeps the chart's offsets constant after a reset, until the first consumer joins or commits. Otherwise the
+// chart would show a lag that falls from the reset to the next sample.
 func (p *plot) followConsumers(e history.Event, needsPoint bool) {
 	endsWithoutMembers := e.Rebalance != nil && e.Rebalance.MemberCount == 0
 	if !p.isIdle || endsWithoutMembers {
@@ -135,8 +135,8 @@ func (p *plot) followConsumers(e history.Event, needsPoint bool) {
 	p.current.at, p.isIdle = max(at-1, p.current.at), false
 }
 
-// nearbyGap returns the distance between the last two samples before a time, or else between the next two. Samples are
-// further apart than usual if the history was trimmed to its share, or if a read has thinned them.
+// nearbyGap returns the interval between the last two samples before a time, or else between the next two. The interval is longer
+// than usual if the history was trimmed to its size limit, or if the read has skipped samples.
 func nearbyGap(sampled []int64, at int64) int64 {
 	switch n, _ := slices.BinarySearch(sampled, at); {
 	case n >= 2:

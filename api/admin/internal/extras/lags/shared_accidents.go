@@ -44,7 +44,7 @@ func (v *Survey) joinAccidents() {
 
 func isJoinable(k diagnosis.Kind) bool { return k == diagnosis.WasReset || k == diagnosis.Deleted }
 
-// IsJoined reports whether one of the SharedAccidents stands for a finding of a group.
+// IsJoined reports whether a group's finding was merged into one of the SharedAccidents.
 func (v *Survey) IsJoined(id string, k diagnosis.Kind) bool { return isJoinable(k) && v.isJoined[id] }
 
 func explainBatch(b *restore.Batch, accidents map[string]*lag.Accident) SharedAccident {

@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// oldBrokerPause is the time between two lists at brokers without share groups, which answer with all their groups.
+// oldBrokerPause is the time between two requests for share groups to brokers that do not support them. Such brokers answer with
+// all their groups.
 const oldBrokerPause = 10 * time.Minute
 
 // shareGroups has the broker's share groups for the lag of all groups. Their progress is not in __consumer_offsets, so the watcher lacks them.
@@ -27,7 +28,8 @@ const sharePatience = time.Second
 
 var errSharesPending = errors.New("the brokers have not listed their share groups yet")
 
-// refresh gets a list. An older one is good enough only if it is empty, because the lag of a share group would be stale.
+// refresh updates the list of share groups. It accepts an old list only if that is empty, because the list also holds each
+// group's lag, which would be stale.
 func (s *shareGroups) refresh(ctx context.Context, b cluster.Brokers) {
 	list := func() *BrokerList { return s.list(b) }
 	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharePatience)

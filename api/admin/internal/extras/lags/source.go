@@ -24,8 +24,8 @@ type nodeSource struct {
 	logs *Logs
 }
 
-// These limits and inspect.SyncPatience add up to less than the wait of a scrape. If one broker hangs, the scrape still
-// gets the lag at the others.
+// These timeouts and inspect.SyncPatience add up to less than the time that a metrics scrape waits. So if one broker hangs, the
+// scrape still gets the lag of the partitions on the other brokers.
 const (
 	rangesTimeout = 3600 * time.Millisecond
 	agesTimeout   = 800 * time.Millisecond // the searches continue in the background
@@ -65,7 +65,8 @@ func (s nodeSource) Prepare() {
 	}
 }
 
-// Scan visits the broker's groups last, because their offsets are complete if a group moves meanwhile.
+// Scan visits the groups of one shard, first kcoord's and then the broker's. The broker's groups come last, because their offsets
+// are complete if a group changes its owner during the scan.
 func (s nodeSource) Scan(shard int, visit func(lag.Scanned)) error {
 	var unreadable, panicked, watchErr error
 	err := s.node.ScanGroups(shard, func(g group.Scanned) {

@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// storedLog has the history's samples of one log. The three lists have one item for each sample, and its times and ends ascend.
+// storedLog holds the history's samples of one partition's log. Its three lists have one item for each sample. The times and the
+// end offsets are in ascending order.
 type storedLog struct {
 	topicID             [16]byte
 	times, starts, ends []int64
@@ -39,7 +40,8 @@ func (l *storedLog) lastEnd() int64 { return l.ends[len(l.ends)-1] }
 
 // storedLag describes a partition at one point of a chart, as far as the stored samples show it.
 type storedLag struct {
-	// isFormer means that the partition may have had another log then, so that the brokers cannot tell its end.
+	// isFormer means that the topic may have been created again or truncated since that point. Then the brokers cannot tell the
+	// end offset that it had.
 	isFormer bool
 	// isKnown means that the other fields are valid.
 	isKnown   bool
@@ -97,8 +99,9 @@ func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) stored
 	return s
 }
 
-// followsHole reports whether samples are missing before sample i. It also compares with the distances of the earlier samples,
-// because all samples are further apart than usual in a large cluster, or after the history was trimmed.
+// followsHole reports whether samples are missing just before sample i. It compares the gap with the usual interval, and also
+// with the intervals between earlier samples. All intervals are longer than usual in a large cluster, or after the history was
+// trimmed.
 func (l *storedLog) followsHole(i int, spacing func(at int64) int64) bool {
 	usual := max(spacing(l.times[i-1]), minLogInterval.Milliseconds())
 	if i >= 3 {

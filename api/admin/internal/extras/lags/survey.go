@@ -37,7 +37,7 @@ type Query struct {
 	Skip, Limit   int
 
 	State, Owner, Topic, Search string
-	// ReadersOf has the topics for Survey.Readers.
+	// ReadersOf lists the topics whose consumer groups are returned in Survey.Readers.
 	ReadersOf []string
 	// JoinsAccidents moves findings from Survey.Attention to Survey.SharedAccidents.
 	JoinsAccidents bool
@@ -72,7 +72,7 @@ type Survey struct {
 	Totals   Totals
 
 	Matches, Attention, Stalled, Growing, Rebalancing, Unmirrored, Lost, Unknown Top
-	// Readers has the groups with members that have unread records, by topic.
+	// Readers maps a topic to the groups that have members and unread records in it.
 	Readers         map[string]*Top
 	SharedAccidents []SharedAccident // the latest first
 
@@ -163,7 +163,7 @@ func (s *Service) recentFacts(ctx context.Context, node *coordinator.Node) (*lag
 	return snapshot, <-listed
 }
 
-// addBrokerGroups returns the sorted groups that it has counted.
+// addBrokerGroups adds the broker's groups to the survey, and returns their sorted ids.
 func (v *Survey) addBrokerGroups() (counted []string) {
 	if v.AtBroker == nil {
 		return nil
@@ -183,7 +183,8 @@ func (v *Survey) addBrokerGroups() (counted []string) {
 	return counted
 }
 
-// addShard adds the groups of one shard. It skips those that kcoord has taken after they were counted as the broker's.
+// addShard adds kcoord's groups of one shard. It skips the groups in counted, which kcoord has taken over since the survey
+// counted them as the broker's.
 func (v *Survey) addShard(groups []group.Listed, counted []string) {
 	var r Row // one allocation for all groups
 	for _, l := range groups {
@@ -209,7 +210,7 @@ func (v *Survey) addAbsent(counted []string) {
 	}
 }
 
-// add completes and counts a group.
+// add fills in the lag and the findings of a group, and adds the group to the totals and lists.
 func (v *Survey) add(r *Row) {
 	v.annotate(&r.Listed)
 	verdict := v.Verdict(&r.Listed)

@@ -15,7 +15,8 @@ import (
 // BrokerList has the broker's groups.
 type BrokerList struct {
 	inspect.BrokerGroups
-	// Unwatched has the lag of the groups that the watcher does not know, in one shard. It is nil if there are none.
+	// Unwatched holds the lag of the groups that the watcher does not know. They are all in the snapshot's shard 0. Unwatched is
+	// nil if there are no such groups.
 	Unwatched *lag.Snapshot
 
 	shares []*inspect.Group // only in the list of shareGroups
@@ -80,7 +81,7 @@ func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(
 	return s.again.visit(s.ctx, s.groups, suspects, visit)
 }
 
-// visit reads those groups again that are suspects, and visits each one that could be read.
+// visit reads the suspects among the given groups again, and calls visit for each one that it could read.
 func (read readAgain) visit(ctx context.Context, among []*inspect.Group, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	isSuspect := make(map[string]bool, len(suspects))
 	for _, g := range suspects {

@@ -23,12 +23,13 @@ type Applied struct {
 	Changes    []group.OffsetChange
 	IsAtBroker bool
 	IsImport   bool // the plan has taken the group from the broker
-	// NeedsMirror means that the caller should wait for the mirror, because the broker's copy may be ahead of the new offsets.
+	// NeedsMirror means that the caller should wait until kcoord has copied the new offsets to the broker. Until then, the
+	// broker's copy may be ahead of them.
 	NeedsMirror bool
 }
 
-// Apply makes the changes of a plan, and empties it. It checks all changes again, because the plan may be old or edited.
-// After an error with the code Aborted, the broker may have some of the returned changes.
+// Apply makes the changes of a plan, and empties the plan. It checks all changes again, because the plan may be old or edited.
+// After an error with the code Aborted, the broker may have applied some of the returned changes.
 func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (Applied, error) {
 	s, err := pl.submit(ctx, plan, by, false)
 	a := Applied{Changes: s.Changes, IsAtBroker: s.atBroker != nil, IsImport: s.IsImport}
@@ -42,7 +43,8 @@ func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (App
 	return a, nil
 }
 
-// withAuthor names an unknown author. Otherwise the reason could pose as a change by kcoord.
+// withAuthor sets the user "unknown" if nothing identifies the author of a change. Otherwise a plan with a suitable Reason could
+// pose as a change by kcoord itself.
 func withAuthor(by history.Actor) history.Actor {
 	if by == (history.Actor{Command: by.Command}) {
 		by.User = "unknown"
@@ -77,7 +79,8 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 		}
 	}
 	s.OffsetsSet, err = inspect.AskGroup[group.OffsetsSet](context.WithoutCancel(ctx), pl.Inspector.Coordinator, s.SetOffsets)
-	// An import has read the broker's offsets with its own user, so it also works for a group that is hidden from the account.
+	// An import command has read the broker's offsets with its own credentials. So it may go on even if ACLs hide the group from
+	// kcoord's account.
 	s.isUnchecked = inspect.IsHidden(err)
 	if (inspect.IsAtBroker(err) || s.isUnchecked) && plan.MayImport {
 		err = pl.ImportRefusal
@@ -141,8 +144,9 @@ func changesOf(plan *Plan) (changes []group.OffsetChange, err error) {
 	return changes, nil
 }
 
-// identifyTopics gives the result of changesOf its topic ids, so that no offset reaches a later topic of the same name. It fails if a
-// change sets the offset of a partition that the broker does not have, or if it is meant for an earlier topic.
+// identifyTopics adds topic ids to the converted changes, so that no offset is applied to a later topic of the same name. It
+// fails if a change sets the offset of a partition that the broker does not have, or if a change was planned for an earlier topic
+// of the same name.
 func (pl *Planner) identifyTopics(ctx context.Context, changes []Change, converted []group.OffsetChange) error {
 	names := topicsToSet(changes)
 	if len(names) == 0 {
@@ -205,8 +209,9 @@ func orMinusOne[T int32 | int64](n *T) T {
 	return *n
 }
 
-// checkImport returns an error unless changes may take a group from the broker. They must not leave offsets behind,
-// because consumers would skip records there. Members that pass through kcoord need a move.
+// checkImport returns an error unless kcoord may take over a group of the broker by applying these changes. The changes must
+// cover every offset that the broker has, because consumers would skip records in the other partitions. A group whose members
+// reach the broker through kcoord needs `kcoord groups take` instead.
 func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.OffsetChange) error {
 	b := pl.Inspector.Brokers()
 	if b == nil {

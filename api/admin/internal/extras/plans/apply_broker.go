@@ -34,7 +34,8 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 		} else if before.Owner != ownership.Broker {
 			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
 		}
-		// Otherwise the history could take an earlier commit of the same offsets for this one, or record wrong offsets before it.
+		// Let the watcher catch up first. Otherwise the history could mistake an earlier commit of the same offsets for this one,
+		// or record wrong previous offsets.
 		_ = pl.verify(ctx, s.Group, inspect.ListPatience)
 	}
 	s.atBroker = inspect.GroupAtBroker(ctx, b, s.Group)
@@ -53,13 +54,13 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	return true, err
 }
 
-// claimForBroker returns the owner of a group, and makes the broker the owner of a deleted one. If two answers differ in their
-// Stamp, a move has begun in between.
+// claimForBroker returns the owner of a group. If the group was deleted, it makes the broker the owner. If two calls return
+// different values of Stamp, a change of the owner has begun between them.
 func (pl *Planner) claimForBroker(ctx context.Context, id string) ownership.Answer {
 	return pl.Inspector.Node().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Claim: true}})[0]
 }
 
-// checkAtBroker makes the checks that kcoord's own groups make.
+// checkAtBroker checks a plan for a group of the broker, in the same way as kcoord checks a plan for its own groups.
 func (s *submission) checkAtBroker() error {
 	g := s.atBroker
 	if err := checkPlannable(g); err != nil {
@@ -74,7 +75,7 @@ func (s *submission) checkAtBroker() error {
 	return s.outdated()
 }
 
-// differing returns the changes whose partition lacks the wanted offset. Their field Expected has the current one.
+// differing returns the changes whose partition is not at the wanted offset. It sets their field Expected to the current offset.
 func differing(changes []group.OffsetChange, current map[entity.TopicPartition]int64, wanted func(group.OffsetChange) int64) (all []group.OffsetChange) {
 	for _, c := range changes {
 		now, has := current[entity.PartitionOf(c.Topic, c.Partition)]
@@ -167,8 +168,8 @@ func readBack(ctx context.Context, b cluster.Brokers, s *submission, failure err
 		len(missing), len(s.Changes), s.Group, missing[0].Topic, missing[0].Partition, reason)
 }
 
-// withOtherMetadata returns the changes that keep their offset, if the broker lacks their metadata. Their offset cannot show
-// whether they were written.
+// withOtherMetadata returns the changes that set only metadata, and whose metadata differs from the broker's. For such changes,
+// the offset cannot show whether they were written.
 func withOtherMetadata(changes []group.OffsetChange, offsets []cluster.Offset) (all []group.OffsetChange) {
 	unmoved := map[entity.TopicPartition]group.OffsetChange{}
 	for _, c := range changes {

@@ -23,16 +23,17 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Choice says what a cure does with offsets that have passed the refused ones.
+// Choice says what `kcoord groups cure` does with a committed offset that has passed the records of a refused commit.
 type Choice string
 
-// The choices. Without a choice, a cure goes back, but it is refused if a commit may have passed the refused records.
+// The choices. Without a choice, the plan moves the offsets back as for GoBack. But it cannot be applied if a commit may have
+// passed the refused records.
 const (
 	GoBack Choice = "go-back"
 	Keep   Choice = "keep"
 )
 
-// Cure asks for the plan that ends a group's refusals. See package membercheck.
+// Cure asks for the plan after which kcoord stops refusing a group's transactional commits. See package membercheck.
 type Cure struct {
 	Group      string
 	Choice     Choice
@@ -42,7 +43,7 @@ type Cure struct {
 	Time  int64
 }
 
-// CurePlan has a change for each input partition, or none if members read the group.
+// CurePlan has one change for each input partition. It has no changes if members of the group are consuming.
 type CurePlan struct {
 	Plan
 	Refusals    int64
@@ -51,8 +52,8 @@ type CurePlan struct {
 	TransactionalIDs, Warnings, NextSteps []string
 }
 
-// PlanCure fails if the group has members that may have got their offsets, unless the choice is Keep and no offset changes. That plan has
-// no changes, so the members can go on committing.
+// PlanCure plans to end the refusals of a group's commits. It fails if the group has members that may have fetched their offsets.
+// The exception is the choice Keep when no offset has to change: that plan has no changes, so the members can go on committing.
 func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
 		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
@@ -106,7 +107,8 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	return plan, err
 }
 
-// lacksInputs reports whether only refused commits show what the application reads. They may name just one of its topics.
+// lacksInputs reports whether the refused commits are the only evidence of the application's input topics. Those commits may name
+// just one of the topics.
 func lacksInputs(req *Cure, refused *membercheck.Record, g *inspect.Group) bool {
 	return len(refused.Topics) > 0 && len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(g.Offsets) == 0
 }
@@ -124,7 +126,7 @@ func mayAutoCommit(refused *membercheck.Record) bool {
 	return refused.IsPreceded || refused.HasPlainCommit
 }
 
-// readRefused returns the record of a group that has refusals.
+// readRefused returns kcoord's record of a group's refused commits, and the group itself.
 func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Record, *inspect.Group, error) {
 	node := pl.Inspector.Node()
 	if node == nil {
@@ -151,7 +153,7 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 	return refused, g, nil
 }
 
-// checkNoReaders fails if a member may have got an offset.
+// checkNoReaders fails if a member of the group may already have fetched a committed offset.
 func checkNoReaders(refused *membercheck.Record, g *inspect.Group) error {
 	readers := *g
 	readers.Members = slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.Member) bool { return refused.IsWaiting(m.ID) })
@@ -164,7 +166,8 @@ func checkNoReaders(refused *membercheck.Record, g *inspect.Group) error {
 	return nil
 }
 
-// findInputs returns the ids of the topics that the application is known to read. It leaves deleted topics out of them, and out of the record.
+// findInputs returns the ids of the topics that the application is known to read, and a copy of the record refused. Both results
+// leave out deleted topics.
 func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, map[string][16]byte, error) {
 	known := slices.AppendSeq(slices.Clone(refused.Inputs), maps.Keys(refused.Topics))
 	for _, o := range g.Offsets {
@@ -189,7 +192,7 @@ func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, 
 	return refused.WithoutEnded(current), inputs, nil
 }
 
-// cureChanges never moves an offset forward, except to the start of its log.
+// cureChanges returns the new offset of each input partition. It never moves an offset forward, except to the start of its log.
 func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *membercheck.Record, inputs []string) (changes []Change, _ error) {
 	if len(inputs) == 0 {
 		return nil, nil
@@ -266,7 +269,8 @@ func (pl *Planner) chosenStarts(ctx context.Context, req *Cure, reset Reset, ear
 	return starts, nil
 }
 
-// warnOfAbsentTopics lets the operator confirm a deletion, because the brokers can leave out a topic that exists.
+// warnOfAbsentTopics warns of the topics that have refused commits but seem deleted. The operator should confirm their deletion,
+// because the brokers can leave out a topic that exists.
 func warnOfAbsentTopics(stored *membercheck.Record, inputs []string) []string {
 	absent := slices.DeleteFunc(slices.Sorted(maps.Keys(stored.Topics)), func(topic string) bool { return slices.Contains(inputs, topic) })
 	if len(absent) == 0 {
@@ -312,13 +316,14 @@ func (pl *Planner) stepsAfterCure(id string) ([]string, error) {
 	return membercheck.Group{ID: id}.AfterCure(), inspect.Status(err)
 }
 
-// Cured has the changes that a cure has made, also if it has then failed.
+// Cured lists the changes that ApplyCure has made, even if it failed afterwards.
 type Cured struct {
 	Applied
 	Fenced []string // transactional ids
 }
 
-// ApplyCure ends the refusals last, so a cure that fails can be planned again.
+// ApplyCure carries out a CurePlan. It ends the group's refusals only as its last step, so that the operator can plan again after
+// a failure.
 func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Actor, caller txn.Client) (a Cured, _ error) {
 	if plan.NeedsChoice {
 		return a, status.Errorf(codes.InvalidArgument, "a commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)

@@ -48,8 +48,8 @@ func (pl *Planner) refusedProducers(ctx context.Context, refused *membercheck.Re
 	return found, nil
 }
 
-// fenceRefused initializes each id like a new producer. That also aborts its open transaction. After an error, it returns the
-// ids that it has fenced until then.
+// fenceRefused fences the refused producers: it initializes each transactional id as a new producer would. That also aborts the
+// id's open transaction. After an error, it returns the ids that it has fenced so far.
 func (pl *Planner) fenceRefused(ctx context.Context, refused *membercheck.Record, caller txn.Client) (fenced []string, _ error) {
 	producers, err := pl.refusedProducers(ctx, refused)
 	if err != nil {

@@ -22,7 +22,8 @@ import (
 
 var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to accept that, add --force")
 
-// reportOmissions refuses each group once. For a forced request, it names them all in a warning.
+// reportOmissions reports one refusal for each selected group that gets no plan. For a forced request, it lists these groups in
+// one warning instead.
 func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) error {
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	switch {
@@ -38,7 +39,8 @@ func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) 
 	return report(r)
 }
 
-// reportUnknown reports the omissions of a restore to a time. Each of the sorted known groups gets its own result.
+// reportUnknown reports the selected groups that a restore to a time leaves out because kcoord keeps no history of them. It skips
+// the groups in the sorted list known, which get their own results.
 func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []string, report func(Report) error) error {
 	ids, err := pl.unwatchedGroups(ctx, req)
 	if err != nil {
@@ -51,7 +53,8 @@ func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []
 	return reportOmissions(req, slices.DeleteFunc(ids, isKnown), report)
 }
 
-// omittedByUndo returns the omissions of an undo, and the warnings that choiceWarnings and knownGroups do not give.
+// omittedByUndo returns the selected groups that an undo leaves out although they may need it. It also returns the warnings that
+// choiceWarnings and knownGroups do not give.
 func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyHistories, c restore.Choice, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
 	since := req.since()
 	if since.IsZero() {
@@ -81,8 +84,9 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 	return ids, append(warnings, more...), err
 }
 
-// omittedAsDenied returns the groups that may have lost more offsets than a batch of missing topics shows. The warning also covers
-// later removals, which the operator may mean instead.
+// omittedAsDenied handles the removed offsets of topics that kcoord's account may not describe, which the plan lacks. It returns
+// the groups that may have lost such offsets as part of a chosen batch. The warning also names the topics of later removals,
+// because the operator may mean to undo those instead.
 func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings []string) {
 	var topics []string
 	for _, d := range h.denied {

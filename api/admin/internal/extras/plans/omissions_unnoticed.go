@@ -18,9 +18,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// unnoticedGroups returns the groups that another tool may have reset. A short step forward in a group without members may have
-// no event: Kafka's log names no senders, and a tool can share its client id with a consumer. A group whose latest commit is older
-// was not reset.
+// unnoticedGroups returns the groups that another tool may have reset without an event in the history. That can happen if the
+// tool moves a group without members forward by a short step: Kafka's log does not say who committed, and a tool can share its
+// client id with a consumer. A group whose latest commit is older than the reset is not returned.
 func (pl *Planner) unnoticedGroups(ctx context.Context, req *RestoreMany, batches []*restore.Batch, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
 	resets := slices.DeleteFunc(slices.Clone(batches), func(b *restore.Batch) bool { return b.IsExact() || !b.Changes[0].IsCommit })
 	if len(resets) == 0 {

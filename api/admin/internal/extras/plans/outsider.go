@@ -47,8 +47,8 @@ func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time
 	return nil
 }
 
-// catchUp reports whether the watcher has a group's latest commit. It does not wait for a watcher in trouble unless the group
-// was active, because each of many plans would wait in vain.
+// catchUp waits for the watcher, and reports whether it has seen a group's latest commit. If the watcher has a problem, catchUp
+// waits only for a group that was active. Otherwise each of many plans would wait in vain.
 func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time.Time) bool {
 	isInVain := n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late
 	return !isInVain && inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) == nil
@@ -63,8 +63,9 @@ const (
 	outsider                     // a consumer that is no member
 )
 
-// judgeLatestCommit returns the author of the commit at the time committed, in a group without members. A commit without an event is
-// a consumer's ordinary work, or a renewal. This node knows only the renewals after the time knownSince.
+// judgeLatestCommit tells who made the commit at the time committed, in a group without members. A commit without an event comes
+// from a consumer, or from a plan that committed the current offsets again. This node remembers such plans only from the time
+// knownSince on.
 func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {
@@ -90,8 +91,8 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 	return found
 }
 
-// noteCommit remembers the commit time of a plan. The history has no event for a renewal, so it would look like a consumer's
-// commit. For other plans, this saves a read of the history.
+// noteCommit remembers when a plan committed its offsets. If the plan only commits the current offsets again, the history gets no
+// event, and the commit would look like a consumer's. For other plans, the remembered time saves a read of the history.
 func (pl *Planner) noteCommit(s submission) {
 	n, at := pl.Inspector.Node(), s.At
 	switch {
@@ -107,7 +108,8 @@ func (pl *Planner) noteCommit(s submission) {
 	time.AfterFunc(diagnosis.Late, func() { pl.commits.CompareAndDelete(id, at) })
 }
 
-// latestCommit returns the broker's time of a watched group's latest commit, and own for other groups.
+// latestCommit returns the time of a group's latest commit. For a watched group, that is the broker's timestamp. For other
+// groups, it is the argument own.
 func latestCommit(n *coordinator.Node, id string, own time.Time) time.Time {
 	if found, isWatched := n.Watcher().Find(id); isWatched && !n.HasGroup(id) {
 		return found.Committed

@@ -119,8 +119,8 @@ func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 	return plan, nil
 }
 
-// keepUnmoved lets the offsets that stay keep their leader epochs and metadata. With isExact, the request has named these
-// parts, so it may replace them.
+// keepUnmoved preserves the leader epoch and the metadata of each offset that the plan does not move. If isExact is set, the
+// request has specified these values itself, and may replace them.
 func keepUnmoved(changes []Change, committed []cluster.Offset, isExact bool) {
 	unmoved := map[entity.TopicPartition]*Change{}
 	for i, c := range changes {
@@ -353,7 +353,7 @@ func (p *resetPlanner) change(tp entity.TopicPartition) (*Change, error) {
 		if !ok || found.Err != nil {
 			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.Topic, tp.Number, cmp.Or(found.Err, p.logsErr))
 		}
-		// The log was read before the search, so its end skips no record that has arrived since.
+		// The log's end offset was read before the search by time. So a reset to that end skips no record that has arrived since.
 		c.New, _ = nearest(log, found.Offset)
 		if found.Offset < 0 || found.Offset >= log.End {
 			c.New, c.Note = new(log.End), "no record since that time"

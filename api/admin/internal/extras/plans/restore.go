@@ -32,7 +32,7 @@ type restoreFacts struct {
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
 	TopicsSince   int64 // see coordinator.HistoryStats
-	// Topics returns those of the topics that exist.
+	// Topics describes the named topics, and leaves out those that do not exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
 	// startAdvice is Planner.startAdvice. It may be nil.
 	startAdvice func(after time.Time) string
@@ -114,8 +114,8 @@ func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	return p.result, nil
 }
 
-// repeatedRecords counts the records that a plan takes back and that were committed after the change which it reverses. So it leaves
-// out the records that the change has skipped. The count includes markers and compacted records.
+// repeatedRecords counts the records that consumers would read again after an undo, because they have consumed them since the
+// reversed change. The records that this change skipped do not count. The count includes markers and compacted records.
 func repeatedRecords(planned []Change, reversed []history.Change) (n int64) {
 	after := map[entity.TopicPartition]int64{}
 	for _, c := range reversed {
@@ -135,7 +135,8 @@ func repeatedRecords(planned []Change, reversed []history.Change) (n int64) {
 	return n
 }
 
-// warnIfInGap warns if the offsets before a change are only the last ones that kcoord has read.
+// warnIfInGap warns if the broker has compacted away the commits just before a change. The plan then has older offsets: the last
+// ones that kcoord has read.
 func (p *restorePlanner) warnIfInGap(at time.Time) {
 	isAround := func(e history.Event) bool {
 		return e.Origin() == history.Compaction && e.Since.Before(at) && !e.At.Before(at)
@@ -210,7 +211,8 @@ func (p *restorePlanner) notFound(format string, args ...any) error {
 	return status.Errorf(codes.NotFound, "%s: see `%s`", message, shell.Command("kcoord offsets history %s", p.group))
 }
 
-// undo checks the result of an undo. The texts say what the history may lack, and how to choose among several changes.
+// undo checks the result of an undo. The argument missing is the error text if the history has no change to undo. The argument
+// advice says how to choose among several changes.
 func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	var addition string
 	if ofStart := p.adviceAfter(r); ofStart != "" {
@@ -259,7 +261,8 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	return nil
 }
 
-// adviceAfter returns the advice about a start that follows all changes which an undo has found.
+// adviceAfter returns a warning if kcoord restarted after all the changes that an undo has found, because a restart can hide a
+// later reset. Otherwise it returns "".
 func (p *restorePlanner) adviceAfter(r restore.Result) string {
 	switch {
 	case p.startAdvice == nil:
@@ -270,7 +273,8 @@ func (p *restorePlanner) adviceAfter(r restore.Result) string {
 	return p.startAdvice(r.Reverses.At)
 }
 
-// withNewMetadata returns the partitions that still have the offset after their change, but other metadata.
+// withNewMetadata returns the partitions whose offset is still the one that a change has set, but whose metadata has changed
+// since.
 func (p *restorePlanner) withNewMetadata(changes []history.Change) (found []entity.TopicPartition) {
 	for _, c := range changes {
 		tp := entity.PartitionOf(c.Topic, c.Partition)
@@ -335,7 +339,8 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 	return r, nil
 }
 
-// withUnknownMetadata returns the partitions whose application uses metadata, if their targets may lack that of the time.
+// withUnknownMetadata returns the partitions for which the plan may not restore the metadata that they had at the given time. It
+// considers only partitions in which the application uses offset metadata.
 func (p *restorePlanner) withUnknownMetadata(targets map[entity.TopicPartition]restore.Target, at time.Time) (found []entity.TopicPartition) {
 	used := partitionSet{}
 	for _, e := range p.Events {

@@ -19,7 +19,8 @@ const maxClockSkew = time.Second
 // latestValidTime returns the time after which a date is in the future. Call it after reading the events.
 func latestValidTime() time.Time { return time.Now().Add(maxClockSkew) }
 
-// earlier returns the earlier meaning of a time. The caller may have read it from its own clock, or from kcoord's history.
+// earlier converts a time in the request from the caller's clock to kcoord's, which may be behind. The caller may also have
+// copied the time from kcoord's history, so the result is the earlier of two possible meanings.
 func (req *Restore) earlier(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
@@ -36,8 +37,8 @@ func (req *Restore) warnOfClock(t time.Time) []string {
 		req.Behind.Round(time.Second), inspect.FormatEventTime(req.earlier(t)))}
 }
 
-// byOwnClock returns the request without the difference of the clocks, if a bound of its range is the exact time of a change. Such a
-// time comes from kcoord's own output.
+// byOwnClock turns off the correction for the caller's clock if Since or Until is the exact time of a change. Such a time comes
+// from kcoord's own output. It returns a copy of the request in that case.
 func (h *manyHistories) byOwnClock(req *RestoreMany) *RestoreMany {
 	if !slices.ContainsFunc(h.changes, func(c restore.GroupChange) bool { return c.At.Equal(req.Since) || c.At.Equal(req.Until) }) {
 		return req
@@ -47,8 +48,9 @@ func (h *manyHistories) byOwnClock(req *RestoreMany) *RestoreMany {
 	return &own
 }
 
-// hasUnclearRange reports whether the clocks disagree about a change at either end of a range. Neither meaning is the safe one: an undo
-// of too many changes can skip records, like an undo of too few.
+// hasUnclearRange reports whether a change lies inside the requested time range by one clock, kcoord's or the caller's, and
+// outside it by the other. Neither choice is safe: an undo can skip records if it reverses too many changes, and also if it
+// reverses too few.
 func (h *manyHistories) hasUnclearRange(req *RestoreMany) bool {
 	return req.Each.Behind >= maxClockSkew && slices.ContainsFunc(h.changes, func(c restore.GroupChange) bool {
 		isNear := func(bound time.Time) bool { return !c.At.Before(req.Each.earlier(bound)) && !c.At.After(bound) }
@@ -58,7 +60,7 @@ func (h *manyHistories) hasUnclearRange(req *RestoreMany) bool {
 
 const clockWentBack = "a clock has gone back, so kcoord cannot tell "
 
-// checkIsLatest adds a risk if only a doubtful time makes a change the latest one.
+// checkIsLatest adds a risk if the chosen change may only seem to be the latest one, because a clock has gone back.
 func (p *restorePlanner) checkIsLatest(chosen *history.Event) {
 	if !p.clock.MayBeTooLate(chosen.At) || p.isOrderKnown(chosen) {
 		return
@@ -69,8 +71,9 @@ func (p *restorePlanner) checkIsLatest(chosen *history.Event) {
 	})
 }
 
-// isOrderKnown reports whether all later events must sort after an event. The log does not order the events of the two owners,
-// and the watcher forgets the time of a deleted group.
+// isOrderKnown reports whether every event that happened after the chosen one is certain to sort after it. That can fail in two
+// ways: the log does not order kcoord's events against the broker's, and the watcher forgets a group's latest time when the group
+// is deleted.
 func (p *restorePlanner) isOrderKnown(chosen *history.Event) bool {
 	count := map[history.Kind]int{}
 	for _, e := range p.Events {
@@ -89,7 +92,8 @@ func (p *restorePlanner) isOrderKnown(chosen *history.Event) bool {
 	return !hasOtherOwner && lives <= 1
 }
 
-// disorderAt returns a risk if the targets for a time rest on times that the log or a jump of the clock contradicts.
+// disorderAt returns a risk if the offsets chosen for a restore to a time depend on doubtful timestamps. A timestamp is doubtful
+// if the order in the log or a jump of the clock contradicts it.
 func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartition]restore.Target) (_ risk, isDisordered bool) {
 	isDisordered = !p.clock.CanSplitAt(at) || p.isAheadOfCurrent(at, targets) || p.mayBeFromLater(at, targets)
 	for _, t := range targets {
@@ -101,7 +105,8 @@ func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartit
 	}, isDisordered
 }
 
-// mayBeFromLater reports whether a target may be from after its time, because a clock that was behind has dated it.
+// mayBeFromLater reports whether an offset to restore may have been committed after the requested time. That can happen if its
+// timestamp comes from a clock that was behind.
 func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
 	lastEntry := map[entity.TopicPartition]time.Time{} // a later event can replace this date in Target.KnownAt
 	for _, e := range p.Events {
@@ -121,8 +126,8 @@ func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPa
 	return false
 }
 
-// isAheadOfCurrent reports whether a target is ahead of the current offset, although no event has followed it. Offsets go back
-// only in events, so the target is older than its time says.
+// isAheadOfCurrent reports whether an offset to restore is higher than the current offset, although no event has followed it.
+// Every backward move of an offset has an event, so the offset to restore must be older than its timestamp says.
 func (p *restorePlanner) isAheadOfCurrent(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
 	unchanged := maps.Clone(targets)
 	for _, e := range p.Events {
@@ -144,8 +149,8 @@ func (p *restorePlanner) isAheadOfCurrent(at time.Time, targets map[entity.Topic
 	return false
 }
 
-// restsOnWrongTimes reports whether the choice of an undo of many groups may be wrong because a clock has gone back. The groups
-// are in different logs, so only times can order their changes.
+// restsOnWrongTimes reports whether an undo of many groups may have chosen the wrong changes because a clock has gone back. The
+// groups are in different logs, so only timestamps can order their changes.
 func (h *manyHistories) restsOnWrongTimes(req *RestoreMany, c restore.Choice) bool {
 	if len(c.Batches) == 0 || req.Each.Moment == BeforeChange {
 		return false

@@ -134,8 +134,8 @@ func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBrok
 	return g, err
 }
 
-// isLatestEventFromBroker reports whether the watcher has written a group's latest exact event. The broker was then the last
-// known owner. Samples do not count, because they have no source.
+// isLatestEventFromBroker reports whether the latest event in a group's history comes from the watcher. If so, the broker was the
+// group's last known owner. Periodic samples of the offsets do not count, because they have no source.
 func isLatestEventFromBroker(events []history.Event) bool {
 	for _, e := range slices.Backward(events) {
 		if e.Kind != history.Progress {
@@ -184,7 +184,8 @@ func (pl *Planner) addSharedHistory(id string, f *restoreFacts) error {
 	return err
 }
 
-// hasLongerGroup reports whether an internal topic begins with the id of another group, as "app-v2-store-changelog" does for "app".
+// hasLongerGroup reports whether a Streams internal topic may belong to another group with a longer id. For example,
+// "app-v2-store-changelog" matches the group "app", but also the group "app-v2".
 func hasLongerGroup(n *coordinator.Node, id, topic string) bool {
 	for end := len(id) + 1; end < strings.LastIndex(topic, "-"); end++ {
 		if topic[end] != '-' {

@@ -116,7 +116,8 @@ func (pl *Planner) planEach(ctx context.Context, req *RestoreMany, ids []string,
 // groupNames names the first groups, and says how many more there are.
 func groupNames(ids []string) string { return table.List(ids, len(ids), 5, strconv.Quote) }
 
-// checkMany finds the mistakes that would otherwise refuse each group, or select none.
+// checkMany checks the request as a whole. It finds the mistakes that would otherwise cause a refusal for each group, or select
+// no group.
 func (pl *Planner) checkMany(ctx context.Context, req *RestoreMany) error {
 	switch m := req.Each.Moment; {
 	case m != BeforeLatestChange && m != BeforeChange && m != AtTime:
@@ -209,7 +210,8 @@ var (
 	errUnchanged   = errors.New("the group needs no change")
 )
 
-// planOne also gives the warnings of Check, which saves a call for each group.
+// planOne makes the plan for one of many groups. It also adds the warnings of Check, which saves the client a call for each
+// group.
 func (pl *Planner) planOne(ctx context.Context, req Restore, id string, chosen chosenChanges) GroupPlan {
 	req.Group, req.isOneOfMany, req.chosen = id, true, chosen
 	if req.Moment != AtTime {

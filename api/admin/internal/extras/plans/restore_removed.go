@@ -18,7 +18,8 @@ import (
 )
 
 // kcoord removes the offsets of a topic that seems deleted, and usually puts them back if the topic returns. This file lets plans
-// cover the rest: the group was given back meanwhile, the topic has no id, or the operator knows that a new topic has the same records.
+// restore them in the other cases: the group has moved back to the broker meanwhile, the topic has no id, or the operator knows
+// that a new topic has the same records.
 
 // planRestore returns the plan for a request, with its warnings.
 func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
@@ -32,7 +33,8 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 		return plan, err
 	}
 
-	// Nothing else can be meant, so --force accepts any topic of that name.
+	// The history has no other change that the operator could mean. So --force restores the removed offsets to any topic of the
+	// same name.
 	f.Events = withReversibleRemovals(r.events, func(c history.Change) bool {
 		_, exists := r.topics[c.Topic]
 		return exists
@@ -49,7 +51,8 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	return nil, status.Errorf(codes.NotFound, "these offsets of group %q belong to a deleted topic: if the new topic of that name has the same records, add --force", req.Group)
 }
 
-// adviceOnRemoval names a removal that followed the change which a plan reverses, because the operator may mean that one.
+// adviceOnRemoval tells the operator if kcoord removed the offsets of missing topics after the change that the plan reverses. The
+// operator may mean to undo that removal instead.
 func (p *restorePlanner) adviceOnRemoval(topics []string) string {
 	if p.moment != BeforeLatestChange {
 		return ""
@@ -93,7 +96,8 @@ func findRemovals(events []history.Event, lookUp func([]string) (map[string]rest
 	return r, nil
 }
 
-// withSameTopicsReversible lets an undo reverse the removals of topics that exist with the same id.
+// withSameTopicsReversible returns the group's events, changed so that an undo can bring back the removed offsets of each topic
+// that now exists with the same topic id.
 func (r removals) withSameTopicsReversible() []history.Event {
 	if len(r.topics) == 0 {
 		return r.events
@@ -103,13 +107,14 @@ func (r removals) withSameTopicsReversible() []history.Event {
 	})
 }
 
-// deniedRemoval says when a group has lost its offsets of a denied topic.
+// deniedRemoval says when kcoord removed a group's offsets of a topic that its account may not describe.
 type deniedRemoval struct {
 	group, topic string
 	at           time.Time
 }
 
-// deniedOf returns those that a request selects.
+// deniedOf returns a group's removed offsets of topics that kcoord's account may not describe. It returns only those in the
+// request's time range and partitions.
 func (r removals) deniedOf(group string, req *RestoreMany) (found []deniedRemoval) {
 	times := history.Query{Since: req.since(), Until: req.Until}
 	for _, e := range r.events {
@@ -149,7 +154,8 @@ func isRemoval(e *history.Event) bool {
 	return e.Origin() == history.TopicDeleted && e.Source == history.Coordinated
 }
 
-// withoutReturned leaves out the removals that kcoord has reversed itself. It also returns the topics of the other removals.
+// withoutReturned drops from the events each removal of offsets that kcoord has reversed itself when the topic returned. It also
+// returns the topics whose offsets are still removed.
 func withoutReturned(events []history.Event) (rest []history.Event, removed []string) {
 	type topic struct {
 		name string

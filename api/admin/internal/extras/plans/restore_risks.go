@@ -38,7 +38,7 @@ func (p *restorePlanner) refuseRisks() error {
 	return status.Error(codes.FailedPrecondition, strings.Join(refusals, "; ")+"; to go on anyway, add --force")
 }
 
-// byRecordTime is the advice for a time that the history cannot restore.
+// byRecordTime is the advice for an operator who asks for a time that the history does not cover.
 const byRecordTime = "go by the time of the records with `kcoord offsets reset --to-datetime`"
 
 // holeAt returns a risk if the history does not cover a time.

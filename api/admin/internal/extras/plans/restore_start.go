@@ -13,15 +13,16 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// A start of kcoord forgets who commits, so a small forward reset next to it can pass as a consumer's work. An undo says so.
-// It knows only the time of the latest start.
+// After a restart, kcoord does not know who has been committing. So a small forward reset around the restart can look like a
+// consumer's commit, and an undo warns of that. The undo knows only the time of the latest restart.
 
 func describeStart(start time.Time) string {
 	return fmt.Sprintf("kcoord can miss a small forward reset within %.0f minutes of each start or election, and the latest one was at %s",
 		history.MaxStartPause.Minutes(), inspect.FormatEventTime(start))
 }
 
-// startAdvice returns "" unless the latest start can hide a reset of a group that came after a time.
+// startAdvice returns a warning if kcoord's latest restart may hide a reset of the group that is later than the time after.
+// Otherwise it returns "".
 func (pl *Planner) startAdvice(ctx context.Context, req *Restore, g *inspect.Group, after time.Time) string {
 	n := pl.Inspector.Node()
 	if n == nil || !n.HasHistory() || g.IsAtBroker || req.isOneOfMany || req.Moment != BeforeLatestChange {

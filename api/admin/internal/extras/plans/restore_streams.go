@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// checkStreamsState adds a risk if a Streams application has lost internal topics since it had the positions of the targets.
-// Its state stores then lack the records before these positions, whichever partitions the plan selects.
+// checkStreamsState adds a risk if internal topics of a Streams application were deleted after it committed the offsets to
+// restore. Its state stores then lack the records before these offsets, whichever partitions the plan selects.
 func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]restore.Target) error {
 	since := reachedAt(targets)
 	if since.IsZero() {
@@ -54,7 +54,8 @@ func (p *restorePlanner) checkStreamsState(targets map[entity.TopicPartition]res
 	return nil
 }
 
-// reachedAt returns when the group had reached all its targets. It is zero if no target has records before it.
+// reachedAt returns the time by which the group had committed all the offsets to restore. It returns the zero time if none of
+// these offsets is above 0.
 func reachedAt(targets map[entity.TopicPartition]restore.Target) (latest time.Time) {
 	for _, t := range targets {
 		at := t.KnownAt

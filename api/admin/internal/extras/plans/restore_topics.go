@@ -65,8 +65,9 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 	return nil
 }
 
-// addOvertaken adds the offsets that are still before their logs. Their consumers have jumped too, but have had no record
-// to commit since. They would jump again at their next start.
+// addOvertaken adds targets for the other selected partitions whose committed offset is still below the log start. Their
+// consumers have also jumped, but have not committed since, because no record has arrived. They would jump again at their next
+// start.
 func (p *restorePlanner) addOvertaken(targets map[entity.TopicPartition]restore.Target) {
 	for tp, o := range p.current {
 		_, isPlanned := targets[tp]
@@ -91,7 +92,7 @@ func (p *restorePlanner) neverCommitted(targets map[entity.TopicPartition]restor
 	return found
 }
 
-// siblingsOf returns the selected partitions that did not change and have no target, in the topics that did change.
+// siblingsOf returns the other selected partitions of the topics in changes: those that have neither a change nor a target.
 func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Target, changes []history.Change) (siblings []entity.TopicPartition) {
 	changed := partitionSet{}
 	for _, c := range changes {
@@ -185,8 +186,8 @@ func restoresOnlyMetadata(t restore.Target, now *cluster.Offset) bool {
 	return now != nil && now.Offset == t.Offset && t.Metadata != "" && t.Metadata != now.Metadata
 }
 
-// setPosition sets the new position of a change. A sample may lack the metadata or have an older one, so it does not replace
-// a position with the same offset, unless that has lost its metadata.
+// setPosition sets the new offset, leader epoch and metadata of a change. A target from a periodic sample may have no metadata,
+// or older metadata. So if it has the current offset, the current epoch and metadata stay, unless only the sample has metadata.
 func setPosition(c *Change, t restore.Target, now *cluster.Offset) {
 	if t.IsSample && now != nil && now.Offset == t.Offset && (t.Metadata == "" || now.Metadata != "") {
 		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata

@@ -21,12 +21,12 @@ import (
 // chosenChanges are the changes of one group that an undo of many groups reverses.
 type chosenChanges struct {
 	times []time.Time // of their first requests
-	// isDoubtful means that one of them may be an ordinary commit, like all others of its batch.
+	// isDoubtful means that one of these changes may be an ordinary commit, and so may all other changes of its batch.
 	isDoubtful bool
 }
 
-// chooseChanges decides which changes an undo means. It also reads the groups that are not selected, because a batch would have
-// pauses without them.
+// chooseChanges decides which changes an undo of many groups reverses. It also reads the groups that are not selected, because
+// changes form a batch by following each other closely, and a batch would have gaps without those groups.
 func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (map[string]chosenChanges, error) {
 	h, err := pl.readChanges(ctx, req, ids, report)
 	if err != nil {
