@@ -9,9 +9,9 @@
 // A plan lists exactly the losses that the downgrade causes. So [Planner.Visit] calls [Rewriter.Rewrite], as the
 // downgrade itself does. It discards the new bytes and counts the losses.
 //
-// table.go lists the record changes of each version. The package derives everything else by applying these changes in
-// order: the record versions to write ([Writes]), the records that a release can read ([ReaderOf]), and backward
-// compatibility ([Version.IsBackwardCompatible]).
+// table.go lists the record changes of each version. The package applies these changes in order to find the record
+// versions to write ([Writes]), the records that a release can read ([ReaderOf]), and backward compatibility
+// ([Version.IsBackwardCompatible]). writes.go and rewrite.go also name some versions directly.
 //
 // # Releases before and after KIP-915
 //

@@ -1,9 +1,9 @@
 // Package config reads the settings of kcoord from flags, the environment and files. Errors name the setting, its
 // source and the allowed values in one line.
 //
-// One table (table.go) defines all keys. The settings are parsed with this table, and docs/reference/configuration.md is
-// generated from it. So the documentation is always complete. The table also contains keys of features that kcoord does
-// not support yet. They are checked and otherwise ignored.
+// table.go joins the keys of all files, such as quorum.go, into one table. The settings are parsed with this table, and
+// docs/reference/configuration.md is generated from it. So the documentation is always complete. The table also contains keys
+// of features that kcoord does not support yet. They are checked and otherwise ignored.
 //
 // Settings that Kafka also has keep Kafka's names, so kcoord can read the broker's server.properties, with its config
 // providers (providers.go). kcoord ignores the keys of the broker (brokerkeys.txt) and of its plugins in that file. In
