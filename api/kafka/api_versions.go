@@ -213,9 +213,7 @@ func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err er
 	if q := c.srv.o.Quorum; q != nil {
 		role := q.Role()
 		upstream.SetHasLeader(out, role.Node != nil || role.Leader != nil)
-		if named, ok := q.(interface{ NodeID() int32 }); ok {
-			upstream.SetNode(out, named.NodeID())
-		}
+		upstream.SetNode(out, q.NodeID())
 	}
 	features.AttachBroker(out, resp.(*announcement).brokerResponse, c.srv.meansCluster())
 	return out

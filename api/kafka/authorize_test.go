@@ -167,7 +167,7 @@ func TestStrayResponseGrantsNothing(t *testing.T) {
 
 // relayingLeader passes relayed requests to a server.
 type relayingLeader struct {
-	Leader
+	baseLeader
 	to       *testServer
 	wasAsked *atomic.Bool
 }

@@ -293,12 +293,6 @@ func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Resp
 	return resp, nil
 }
 
-// keyHolder is a Quorum that knows the keys of its nodes.
-type keyHolder interface {
-	// HasKey reports whether a node that may lead has a key.
-	HasKey(nodekey.Fingerprint) bool
-}
-
 // isForBrokerItself reports whether another node of the quorum has sent the current request to the broker behind this
 // sidecar. A connection without a key is an ordinary client, with any client id. One with an unknown key is refused,
 // because its sender would take kcoord's answers for the broker's.
@@ -311,12 +305,12 @@ func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool,
 			c.nodeKey = nodekey.Of(req)
 		}
 	}
-	switch q, _ := c.srv.o.Quorum.(keyHolder); {
+	switch {
 	case c.nodeKey == "" || c.isStranger() || saslAPIs[a.Key] != nil:
 		return false, nil
 	case a.Key == kmsg.ApiVersions: // a node connects before it leads, and before others know its key
 		return true, nil
-	case q != nil && q.HasKey(c.nodeKey):
+	case c.srv.o.Quorum != nil && c.srv.o.Quorum.HasKey(c.nodeKey):
 		return true, nil
 	}
 	return false, errOtherKcoord

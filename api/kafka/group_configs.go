@@ -44,16 +44,13 @@ func (c *conn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string
 	return groups, nil
 }
 
-// settingsListener is a Leader that can be told about changed settings of groups.
-type settingsListener interface{ GroupSettingsChanged([]string) }
-
 // groupSettingsChanged makes the next heartbeats of some groups read their settings again, here and on the leader.
 func (s *Server) groupSettingsChanged(groups []string) {
 	s.o.Upstream.GroupSettingsChanged(groups)
 	if s.o.Quorum == nil {
 		return
 	}
-	if leader, ok := s.o.Quorum.Role().Leader.(settingsListener); ok {
+	if leader := s.o.Quorum.Role().Leader; leader != nil {
 		leader.GroupSettingsChanged(groups)
 	}
 }

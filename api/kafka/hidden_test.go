@@ -55,7 +55,7 @@ func (o *blindOwners) ownerOf(group string) ownership.Owner {
 }
 
 type blindLeader struct {
-	Leader // a relayed request would panic
+	baseLeader // a relayed request would panic
 	*blindOwners
 }
 

@@ -56,11 +56,9 @@ func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) 
 
 // ownersLeader is the leader of a follower.
 type ownersLeader struct {
-	Leader
+	baseLeader
 	*namedOwners
 }
-
-func (ownersLeader) TopicsChanged(bool) {}
 
 // versionRanges contains the first and last version of some APIs.
 type versionRanges map[kmsg.Key][2]int16

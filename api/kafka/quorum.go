@@ -7,6 +7,10 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/model/features"
+	"github.com/kcoord/kcoord/internal/peer/nodekey"
+	"github.com/kcoord/kcoord/internal/peer/relay"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
 // Quorum tells a Server which node of a quorum coordinates.
@@ -19,6 +23,14 @@ type Quorum interface {
 	AwaitLeader(ctx context.Context)
 	// Standbys returns voters that may take over from the leader.
 	Standbys() []Peer
+	// NodeID returns the id of this node in the quorum.
+	NodeID() int32
+	// HasKey reports whether a node that may lead has a key.
+	HasKey(nodekey.Fingerprint) bool
+	// AgreesOnAddresses reports whether all gateways give clients the same addresses for the brokers.
+	AgreesOnAddresses() bool
+	// Gate returns the gate of a broker's port. The quorum uses it to move the broker to another gateway.
+	Gate(listener string, broker int32) *reroute.Gate
 }
 
 // Role is the part that this node plays during one term. Both fields are nil while it cannot reach a leader.
@@ -38,7 +50,11 @@ type Leader interface {
 	proxy.Transactions
 	Marker(partition int32, m group.Marker, reply func(group.Response, error))
 	TopicsChanged(deleted bool)
+	TopicsChangedByName(names []string, deleted bool)
+	GroupSettingsChanged(groups []string)
+	GuardFeatures(ctx context.Context, c features.Call) (refusal string, err error)
 	Answer(ctx context.Context, client, principal string, frame []byte) ([]byte, error)
+	Relay() relay.Leader
 }
 
 // Peer is a node of the quorum, as clients see it.

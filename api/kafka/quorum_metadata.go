@@ -35,7 +35,7 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 	if hasLeader {
 		extra = append(extra, leader.asBroker())
 	}
-	if c.srv.agreesOnAddresses() || c.workarounds.ShouldListStandbys() {
+	if q.AgreesOnAddresses() || c.workarounds.ShouldListStandbys() {
 		for _, p := range q.Standbys() {
 			if p, ok := p.on(c.port.listener); ok && (!hasLeader || p.Node != leader.Node) {
 				extra = append(extra, p.asBroker())
@@ -46,10 +46,4 @@ func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 		extra = append(extra, c.aliases(leader)...)
 	}
 	return extra
-}
-
-// agreesOnAddresses reports whether all gateways of the quorum give clients the same addresses for the brokers.
-func (s *Server) agreesOnAddresses() bool {
-	q, ok := s.o.Quorum.(interface{ AgreesOnAddresses() bool })
-	return ok && q.AgreesOnAddresses()
 }

@@ -8,11 +8,6 @@ import (
 	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
-// gateKeeper is a Quorum that moves brokers between its gateways.
-type gateKeeper interface {
-	Gate(listener string, broker int32) *reroute.Gate
-}
-
 // needsGate reports whether a request of n bytes may write records twice if its client repeats it at another gateway.
 func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
 	if a.Key != kmsg.Produce || c.port.gate == nil {

@@ -14,14 +14,20 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/peer/nodekey"
+	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
 // fakeQuorum has the role that a test gives it. Its leader is the sidecar of broker 5.
 type fakeQuorum struct{ role atomic.Pointer[Role] }
 
-func (q *fakeQuorum) Role() *Role               { return q.role.Load() }
-func (*fakeQuorum) Standbys() []Peer            { return nil }
-func (*fakeQuorum) AwaitLeader(context.Context) {}
+func (q *fakeQuorum) Role() *Role                    { return q.role.Load() }
+func (*fakeQuorum) Standbys() []Peer                 { return nil }
+func (*fakeQuorum) AwaitLeader(context.Context)      {}
+func (*fakeQuorum) NodeID() int32                    { return 1 }
+func (*fakeQuorum) HasKey(nodekey.Fingerprint) bool  { return false }
+func (*fakeQuorum) AgreesOnAddresses() bool          { return false }
+func (*fakeQuorum) Gate(string, int32) *reroute.Gate { return nil }
 func (*fakeQuorum) Leader() (Peer, bool) {
 	return Peer{Node: 2, Broker: 5, Address: proxy.Address{Host: "leader", Port: 9}}, true
 }
@@ -31,14 +37,23 @@ type termNode struct {
 	Transactions
 }
 
+// baseLeader is the base of the fake leaders. It ignores the reports of changes. Its other methods panic.
+type baseLeader struct{ Leader }
+
+func (baseLeader) TopicsChanged(bool)                 {}
+func (baseLeader) TopicsChangedByName([]string, bool) {}
+func (baseLeader) GroupSettingsChanged([]string)      {}
+
 // fakeLeader allows all writes.
 type fakeLeader struct {
-	Leader
+	baseLeader
 	requests chan txn.Request
 	changes  atomic.Int32
 }
 
 func (l *fakeLeader) TopicsChanged(bool) { l.changes.Add(1) }
+
+func (l *fakeLeader) TopicsChangedByName([]string, bool) { l.changes.Add(1) }
 
 func (l *fakeLeader) GroupSettingsChanged(groups []string) { l.changes.Add(int32(len(groups))) }
 

@@ -150,7 +150,7 @@ func (s *Server) hasConsumerGroups() bool {
 // serveBroker serves a broker's port until the server is shut down.
 func (s *Server) serveBroker(listener *Listener, socket *proxy.Port) {
 	p := &port{listener: listener, node: socket.Node, l: socket.Listener}
-	if q, ok := s.o.Quorum.(gateKeeper); ok {
+	if q := s.o.Quorum; q != nil {
 		p.gate = q.Gate(listener.Name, p.node)
 	}
 	s.mu.Lock()

@@ -87,11 +87,6 @@ func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
 	return names
 }
 
-// topicsListener is a Leader that can be told which topics have changed.
-type topicsListener interface {
-	TopicsChangedByName(names []string, deleted bool)
-}
-
 // topicsChangedByName is like topicsChanged, but does not delay the requests for other topics.
 func (s *Server) topicsChangedByName(names []string, deleted bool) {
 	if len(names) == 0 {
@@ -101,10 +96,7 @@ func (s *Server) topicsChangedByName(names []string, deleted bool) {
 	if s.o.Quorum == nil {
 		return
 	}
-	switch leader := s.o.Quorum.Role().Leader.(type) {
-	case topicsListener:
+	if leader := s.o.Quorum.Role().Leader; leader != nil {
 		leader.TopicsChangedByName(names, deleted)
-	case Leader:
-		leader.TopicsChanged(deleted)
 	}
 }

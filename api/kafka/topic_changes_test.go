@@ -10,7 +10,7 @@ import (
 
 // changeRecorder is a leader that records the changes of topics.
 type changeRecorder struct {
-	Leader
+	baseLeader
 	changes chan string
 }
 

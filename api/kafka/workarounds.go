@@ -59,7 +59,7 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 		if hasLeader {
 			ids = append(ids, leader.asBroker().ID)
 		}
-		listsOnlyLeader := s.isGateway.Load() && !s.agreesOnAddresses()
+		listsOnlyLeader := s.isGateway.Load() && !q.AgreesOnAddresses()
 		for _, p := range q.Standbys() {
 			ids = append(ids, p.asBroker().ID)
 			if leads := hasLeader && p.Node == leader.Node; listsOnlyLeader && !leads {

@@ -124,5 +124,5 @@ func identify(ctx context.Context, address string, a upstream.Account) (_ upstre
 	return r, certificate, err
 }
 
-// NodeID tells package kafka the id of this node.
+// NodeID implements kafka.Quorum.
 func (q *quorumNode) NodeID() int32 { return q.membership.NodeID }

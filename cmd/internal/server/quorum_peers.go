@@ -202,7 +202,7 @@ func (q *quorumNode) leadersInfo() (_ *info, node int32, ok bool) {
 	return &parsed.info, m.Node, ok
 }
 
-// HasKey tells package kafka whether the leader or another voter has a key.
+// HasKey implements kafka.Quorum. It checks the leader and the other voters.
 func (q *quorumNode) HasKey(key nodekey.Fingerprint) bool {
 	s := q.replica.Status()
 	return hasKey([]quorum.Member{s.Leader}, key) || hasKey(s.Voters, key)

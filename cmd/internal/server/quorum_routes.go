@@ -96,7 +96,7 @@ type brokerPort struct {
 	broker   int32
 }
 
-// Gate gives package kafka the gate of a broker's port.
+// Gate implements kafka.Quorum.
 func (q *quorumNode) Gate(listener string, broker int32) *reroute.Gate {
 	gate, ok := q.gates.Load(brokerPort{listener, broker})
 	if !ok {

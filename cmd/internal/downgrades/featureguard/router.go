@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/kcoord/kcoord/api/kafka"
-	"github.com/kcoord/kcoord/api/leader"
 	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/model/features"
 )
@@ -29,8 +28,8 @@ func (r Router) MeansCluster() bool { return r.Scope.MeansCluster(r.Finalized().
 // Do implements features.Guard.
 func (r Router) Do(ctx context.Context, c features.Call) (refusal string, err error) {
 	if r.Quorum != nil {
-		if session, isFollower := r.Quorum.Role().Leader.(*leader.Session); isFollower {
-			return session.GuardFeatures(ctx, c)
+		if leader := r.Quorum.Role().Leader; leader != nil {
+			return leader.GuardFeatures(ctx, c)
 		}
 	}
 	return r.Local.Do(ctx, c)
