@@ -37,6 +37,9 @@ func authorizedBy(b accesstest.Broker) *port {
 
 func answerTestRequests(nc net.Conn, b accesstest.Broker) {
 	clustertest.Serve(nc, func(call clustertest.Call) bool {
+		if key := kmsg.Key(call.Request.Key()); key == kmsg.ListGroups || key == kmsg.ListTransactions {
+			return call.Reply(call.Request.ResponseKind()) // the broker owns no names
+		}
 		resp, err := b.Ask(call.Request)
 		return err == nil && call.Reply(resp)
 	})
@@ -60,7 +63,14 @@ func (s *testServer) namesWith(topics ...string) accesstest.Names {
 }
 
 // listingNode lists the names a and b. All other requests panic.
-type listingNode struct{ Node }
+type listingNode struct {
+	baseCoordinator
+	Transactions
+}
+
+func (listingNode) Group(req group.Request, _ func(group.Response, error)) {
+	panic(fmt.Sprintf("%T", req))
+}
 
 func (listingNode) EachGroup(_ group.Request, reply func([]group.Response, error)) {
 	reply([]group.Response{[]kmsg.ListGroupsResponseGroup{{Group: "a"}, {Group: "b"}}}, nil)

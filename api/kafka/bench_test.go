@@ -17,7 +17,7 @@ var (
 	benchFetch  = &kmsg.OffsetFetchResponseGroup{Group: "g"}
 )
 
-type instantCoordinator struct{}
+type instantCoordinator struct{ baseCoordinator }
 
 func (instantCoordinator) Group(req group.Request, reply func(group.Response, error)) {
 	switch req.(type) {

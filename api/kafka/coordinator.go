@@ -22,13 +22,20 @@ import (
 	"github.com/kcoord/kcoord/internal/peer/nodekey"
 )
 
-// Coordinator handles requests about groups. It calls the function reply exactly once, from any goroutine. The function
-// does not block.
+// Coordinator handles requests about groups, and knows the owners of names. It calls the function reply exactly once, from
+// any goroutine. The function does not block.
 type Coordinator interface {
 	// Group sends a request to the shard of its group.
 	Group(req group.Request, reply func(group.Response, error))
 	// EachGroup sends a request to all shards. The responses are in the order of the shards.
 	EachGroup(req group.Request, reply func([]group.Response, error))
+	// Has is a quick hint that kcoord owns a name. It does not wait. If it is false, ask Owners.
+	Has(name entity.Name) bool
+	// Owners answers each question. It may wait for the broker or a move.
+	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
+	// Cluster sends requests with kcoord's account. It returns nil if the broker can own no names.
+	Cluster() cluster.Brokers
+	call.Giver
 }
 
 // Transactions handles requests about transactions. It calls the function reply exactly once, from any goroutine. The
@@ -49,7 +56,10 @@ func (c *conn) Groups() call.Groups {
 	if c.role == nil {
 		return c.srv.o.Coordinator
 	}
-	return c.node()
+	if c.IsFollower() {
+		return follower{leader: c.role.Leader, conn: c}
+	}
+	return c.role.Node
 }
 
 // Transactions returns the coordinator of transactions for the current request.
@@ -57,48 +67,57 @@ func (c *conn) Transactions() call.Transactions {
 	if c.role == nil {
 		return c.srv.o.Transactions
 	}
-	return c.node()
+	if c.IsFollower() {
+		return follower{leader: c.role.Leader, conn: c}
+	}
+	return c.role.Node
 }
 
-// ownerSource is a Coordinator, a Node or a Leader that knows the owners of names. With others, kcoord owns all names.
+// Giver implements call.Ownership.
+func (c *conn) Giver() call.Giver {
+	if c.role == nil {
+		return c.srv.o.Coordinator
+	}
+	return c.role.Node
+}
+
+// latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
+// parked may outlast its own. Both are nil if there is none.
+func (c *conn) latestCoordinator() (Coordinator, Leader) {
+	if c.role == nil {
+		return c.srv.o.Coordinator, nil
+	}
+	role := c.srv.o.Quorum.Role()
+	return role.Node, role.Leader
+}
+
+// Owns implements call.Ownership. A follower must ask its leader first.
+func (c *conn) Owns(name entity.Name) bool {
+	node, leader := c.latestCoordinator()
+	if node == nil {
+		return leader == nil
+	}
+	return node.Has(name) && !c.belongsElsewhere(name)
+}
+
+// ownerSource is a Node or a Leader.
 type ownerSource interface {
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
 }
 
-// localOwner is a Coordinator or a Node that can tell without waiting that it owns a name.
-type localOwner interface{ Has(entity.Name) bool }
-
-// clusterSource is a Coordinator or a Node that sends requests with kcoord's account.
-type clusterSource interface{ Cluster() cluster.Brokers }
-
-// latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
-// parked may outlast its own. It returns nil if there is none.
-func (c *conn) latestCoordinator() any {
-	if c.role == nil {
-		return c.srv.o.Coordinator
+// ownerSource returns nil if this node cannot reach a leader.
+func (c *conn) ownerSource() ownerSource {
+	node, leader := c.latestCoordinator()
+	if node != nil {
+		return node
 	}
-	role := c.srv.o.Quorum.Role()
-	if role.Node != nil {
-		return role.Node
-	}
-	return role.Leader
-}
-
-// Owns implements call.Ownership.
-func (c *conn) Owns(name entity.Name) bool {
-	switch source := c.latestCoordinator().(type) {
-	case localOwner:
-		return source.Has(name) && !c.belongsElsewhere(name)
-	case ownerSource:
-		return false
-	}
-	return true
+	return leader
 }
 
 // Owners implements call.Ownership. If there is no leader to ask, the handlers of kcoord's own names send the error.
 func (c *conn) Owners(questions []call.Question) []ownership.Answer {
-	source, ok := c.latestCoordinator().(ownerSource)
-	if !ok || len(questions) == 0 {
+	source := c.ownerSource()
+	if source == nil || len(questions) == 0 {
 		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
 	answers := source.Owners(c.Context(), questions)
@@ -194,7 +213,7 @@ func (c *conn) confirmCoordinator(name entity.Name) error {
 		return err
 	}
 	var witnesses *cluster.Client
-	if node, ok := c.latestCoordinator().(clusterSource); ok {
+	if node, _ := c.latestCoordinator(); node != nil {
 		witnesses, _ = node.Cluster().(*cluster.Client)
 	}
 	if witnesses == nil {
@@ -270,7 +289,7 @@ func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Respons
 // ListsBroker implements call.Ownership. A follower lists its broker itself. In a quorum of gateways, clients ask the
 // leader's own port in addition to the brokers' ports, so it must not repeat their names.
 func (c *conn) ListsBroker() bool {
-	_, hasOwners := c.latestCoordinator().(ownerSource)
+	hasOwners := c.ownerSource() != nil
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
 }
 
@@ -279,8 +298,8 @@ const accountTimeout = 5 * time.Second
 
 // ForwardWithAccount implements call.Broker.
 func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Response, error) {
-	node, ok := c.latestCoordinator().(clusterSource)
-	if !ok {
+	node, _ := c.latestCoordinator()
+	if node == nil {
 		return nil, coordinator.ErrNotCoordinator
 	}
 	ctx, cancel := context.WithTimeout(c.Context(), accountTimeout)

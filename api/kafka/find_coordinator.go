@@ -244,12 +244,6 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 	}
 }
 
-// partitionLeaders is a relay.Layout that knows the leaders of the internal topics.
-type partitionLeaders interface {
-	// NamesOtherSidecar reports whether the brokers send a name's clients to the sidecar of another broker than this one.
-	NamesOtherSidecar(name entity.Name, broker int32) bool
-}
-
 // belongsElsewhere reports whether the current request has reached another coordinator broker than the one that leads its name's
 // partition. kcoord could serve it. But clients must leave a broker that has given up its partitions, because it may stop next.
 func (c *conn) belongsElsewhere(name entity.Name) bool {
@@ -257,9 +251,8 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 		return false
 	}
 	a := c.handling.API
-	leaders, ok := c.srv.o.Layout.(partitionLeaders)
 	isForAnyBroker := c.handling.Version == 0 && (a.Key == kmsg.OffsetCommit || a.Key == kmsg.OffsetFetch)
-	if !ok || !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
+	if !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
 	if c.origin == nil && isRead(a.Key) { // the leader's own broker lists all names, and tools then ask it about them
@@ -270,7 +263,7 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if c.origin != nil {
 		broker = c.origin.latest.Load().Broker
 	}
-	return broker >= 0 && leaders.NamesOtherSidecar(name, broker)
+	return broker >= 0 && c.srv.o.Layout.NamesOtherSidecar(name, broker)
 }
 
 func isRead(key kmsg.Key) bool {

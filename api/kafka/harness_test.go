@@ -19,12 +19,16 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/kcoord/kcoord/api/kafka/embedded"
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/calltest"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
+	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,9 +36,21 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // patience limits the wait for something that must happen, even on a busy machine.
 const patience = 20 * time.Second
 
+// baseCoordinator is the base of the fake coordinators. It owns all names, like a node without Options.Cluster.
+type baseCoordinator struct{ call.Giver }
+
+func (baseCoordinator) Has(entity.Name) bool     { return true }
+func (baseCoordinator) Cluster() cluster.Brokers { return nil }
+func (baseCoordinator) CheckOwners() error       { return errors.New("this coordinator owns all names") }
+
+func (baseCoordinator) Owners(_ context.Context, questions []ownership.Question) []ownership.Answer {
+	return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
+}
+
 // recordingCoordinator is a coordinator that records its requests. The function decide returns the reply, and false if
 // the request is parked.
 type recordingCoordinator struct {
+	baseCoordinator
 	decide func(group.Request) (group.Response, error, bool)
 
 	mu       sync.Mutex

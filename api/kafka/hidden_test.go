@@ -25,6 +25,8 @@ type blindOwners struct {
 	askers []string
 }
 
+func (*blindOwners) Has(entity.Name) bool { return false }
+
 func (o *blindOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -54,17 +56,12 @@ func (o *blindOwners) ownerOf(group string) ownership.Owner {
 	return o.known[entity.Name{ID: group}].Owner
 }
 
-type blindLeader struct {
-	baseLeader // a relayed request would panic
-	*blindOwners
-}
-
 func newBlindServer(t *testing.T, po passOptions) (*passServer, *blindOwners) {
 	owners := &blindOwners{recordingCoordinator: newRecordingCoordinator(replyOK), known: map[entity.Name]ownership.Answer{}}
 	po.change = func(o *Options) {
 		o.Coordinator = owners
 		if po.isFollower {
-			o.Quorum.(*fakeQuorum).role.Store(&Role{Leader: blindLeader{blindOwners: owners}})
+			o.Quorum.(*fakeQuorum).role.Store(&Role{Leader: ownersLeader{owners: owners}})
 		}
 	}
 	return newPassServer(t, po), owners

@@ -29,6 +29,7 @@ type namedOwners struct {
 	account cluster.Brokers
 }
 
+func (*namedOwners) Has(entity.Name) bool       { return false }
 func (o *namedOwners) Cluster() cluster.Brokers { return o.account }
 
 // fakeAccount sends requests to the coordinators of kfake.
@@ -54,10 +55,14 @@ func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) 
 	return answers
 }
 
-// ownersLeader is the leader of a follower.
+// ownersLeader is a leader that asks a coordinator for the owners. A relayed request would panic.
 type ownersLeader struct {
 	baseLeader
-	*namedOwners
+	owners Coordinator
+}
+
+func (l ownersLeader) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
+	return l.owners.Owners(ctx, questions)
 }
 
 // versionRanges contains the first and last version of some APIs.
@@ -128,7 +133,7 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 	o := Options{Coordinator: s.owners, Transactions: threeTransactions{}, OffsetsPartitions: 50, Upstream: s.up, Log: zerolog.Nop()}
 	if po.isFollower {
 		q := &fakeQuorum{}
-		q.role.Store(&Role{Leader: ownersLeader{namedOwners: s.owners}})
+		q.role.Store(&Role{Leader: ownersLeader{owners: s.owners}})
 		o.Quorum = q
 		if po.isItsOwnLeader {
 			o.Quorum = leaderAt{q, l.Addr().(*net.TCPAddr)}

@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/model/features"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/internal/peer/nodekey"
 	"github.com/kcoord/kcoord/internal/peer/relay"
 	"github.com/kcoord/kcoord/internal/peer/reroute"
@@ -49,6 +50,7 @@ type Node interface {
 type Leader interface {
 	proxy.Transactions
 	Marker(partition int32, m group.Marker, reply func(group.Response, error))
+	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
 	TopicsChanged(deleted bool)
 	TopicsChangedByName(names []string, deleted bool)
 	GroupSettingsChanged(groups []string)
@@ -101,13 +103,6 @@ func (c *conn) nextFrame() (int, error) {
 
 // IsFollower reports whether the current request has reached a node of a quorum that does not lead.
 func (c *conn) IsFollower() bool { return c.role != nil && c.role.Node == nil }
-
-func (c *conn) node() Node {
-	if c.role.Node != nil {
-		return c.role.Node
-	}
-	return follower{leader: c.role.Leader, conn: c}
-}
 
 // produceChecker returns the checker for one Produce. The end of the Produce is reported to the term that allowed it.
 func (s *Server) produceChecker() *proxy.ProduceChecker {

@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/internal/peer/nodekey"
 	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
@@ -37,12 +38,16 @@ type termNode struct {
 	Transactions
 }
 
-// baseLeader is the base of the fake leaders. It ignores the reports of changes. Its other methods panic.
+// baseLeader is the base of the fake leaders. It owns all names, and ignores the reports of changes. Its other methods panic.
 type baseLeader struct{ Leader }
 
 func (baseLeader) TopicsChanged(bool)                 {}
 func (baseLeader) TopicsChangedByName([]string, bool) {}
 func (baseLeader) GroupSettingsChanged([]string)      {}
+
+func (baseLeader) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
+	return baseCoordinator{}.Owners(ctx, questions)
+}
 
 // fakeLeader allows all writes.
 type fakeLeader struct {

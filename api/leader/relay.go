@@ -64,8 +64,6 @@ func (s *Session) answerQuestion(q *question) {
 // messages, so that a request cannot open a connection again that was closed after it.
 func (f *follower) handleRelay(req request) bool {
 	switch {
-	case f.term.Relay == nil:
-		return false
 	case req.NumberConn:
 		f.link.send(response{ID: req.ID, Conn: f.term.Relay.NumberConn()})
 	case req.Relay != nil:

@@ -22,7 +22,7 @@ type Coordinator interface {
 	Partitions() int32
 }
 
-// Term answers the calls of followers during one term. Each function serves a method of Session.
+// Term answers the calls of followers during one term. Each function serves a method of Session. All fields are required.
 type Term struct {
 	Coordinator          Coordinator
 	TopicsChanged        func(deleted bool)
@@ -121,15 +121,15 @@ func (f *follower) handle(req request) response {
 		f.endWrite(*req.EndWrite)
 	case req.Marker != nil:
 		return f.writeMarker(*req.Marker)
-	case req.TopicsChanged != nil && req.TopicsChanged.Names != nil && f.term.TopicsChangedByName != nil:
+	case req.TopicsChanged != nil && req.TopicsChanged.Names != nil:
 		f.term.TopicsChangedByName(req.TopicsChanged.Names, req.TopicsChanged.Deleted)
 	case req.TopicsChanged != nil:
 		f.term.TopicsChanged(req.TopicsChanged.Deleted)
-	case req.GroupSettingsChanged != nil && f.term.GroupSettingsChanged != nil:
+	case req.GroupSettingsChanged != nil:
 		f.term.GroupSettingsChanged(req.GroupSettingsChanged)
-	case req.Owners != nil && f.term.Owners != nil:
+	case req.Owners != nil:
 		return response{Owners: f.term.Owners(f.link.ctx, req.Owners)}
-	case req.Features != nil && f.term.GuardFeatures != nil:
+	case req.Features != nil:
 		refusal, err := f.term.GuardFeatures(f.link.ctx, *req.Features)
 		return response{Refusal: refusal, HasNoVerdict: err != nil}
 	case req.Kafka != nil:

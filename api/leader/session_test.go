@@ -72,6 +72,19 @@ func connect(t *testing.T) (*Session, *counter, *lossyConn) {
 	return s, c, nc
 }
 
+// serveAsOlderLeader knows only pings. Like gob, it drops the other fields of a request.
+func serveAsOlderLeader(ctx context.Context, nc net.Conn) {
+	f := &follower{link: newLink(ctx, nc)}
+	defer f.link.close()
+	for {
+		var req request
+		if f.link.receive(&req) != nil {
+			return
+		}
+		f.dispatch(request{ID: req.ID, Ping: req.Ping})
+	}
+}
+
 func ask(s *Session, req txn.Request) any {
 	return await(func(reply func(txn.Response, error)) { s.Txn(req, reply) })
 }
@@ -163,7 +176,13 @@ func TestWriteAllowedAfterSessionEnded(t *testing.T) {
 func TestOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		questions := []ownership.Question{{Name: entity.Name{ID: "g"}}}
-		old, _, nc := connect(t) // its term refuses the call, like an older release
+		near, far := net.Pipe()
+		nc := &lossyConn{Conn: near}
+		go serveAsOlderLeader(t.Context(), far)
+		old, err := Open(t.Context(), nc)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if a := old.Owners(t.Context(), questions); a[0].Owner != ownership.Kcoord {
 			t.Errorf("an older leader answers %v", a)
 		}
@@ -212,17 +231,17 @@ func TestGuardFeatures(t *testing.T) {
 		return c.Request.Principal, nil
 	}
 	for _, c := range []struct {
-		term  Term
+		serve func(context.Context, net.Conn)
 		step  features.Step
 		want  string
 		fails bool
 	}{
-		{Term{GuardFeatures: guard}, features.Begin, "User:alice", false},
-		{Term{GuardFeatures: guard}, features.Follow, "", true},
-		{Term{}, features.Begin, "runs an older release", false},
+		{Term{GuardFeatures: guard}.Serve, features.Begin, "User:alice", false},
+		{Term{GuardFeatures: guard}.Serve, features.Follow, "", true},
+		{serveAsOlderLeader, features.Begin, "runs an older release", false},
 	} {
 		near, far := net.Pipe()
-		go c.term.Serve(t.Context(), far)
+		go c.serve(t.Context(), far)
 		s, err := Open(t.Context(), near)
 		if err != nil {
 			t.Fatal(err)

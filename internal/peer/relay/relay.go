@@ -25,7 +25,11 @@
 // Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
 package relay
 
-import "context"
+import (
+	"context"
+
+	"github.com/kcoord/kcoord/internal/model/entity"
+)
 
 // Layout tells a sidecar about the other brokers.
 type Layout interface {
@@ -33,6 +37,8 @@ type Layout interface {
 	HasDataBrokers() bool
 	// HasSidecar reports whether clients reach kcoord at a broker's address.
 	HasSidecar(broker int32) bool
+	// NamesOtherSidecar reports whether the brokers send a name's clients to the sidecar of another broker than this one.
+	NamesOtherSidecar(name entity.Name, broker int32) bool
 }
 
 // Request is a client's request, with what the follower knows about its connection.

@@ -34,13 +34,6 @@ type request struct {
 	status  func(kmsg.Response) status
 }
 
-// giver is a coordinator that can give groups back: a *coordinator.Node.
-type giver interface {
-	CheckOwners() error
-	GiveBackEmpty(ctx context.Context, group, newType string) (isAtBroker bool, err error)
-	Move(ctx context.Context, names []string, o coordinator.MoveOptions, report func(coordinator.MoveReport)) error
-}
-
 func (r request) handle() {
 	switch {
 	case r.pass(false):
@@ -138,8 +131,8 @@ func (r request) askAboutOwnName() {
 
 // replaceOwnGroup handles a request that would create a group with a name of kcoord.
 func (r request) replaceOwnGroup() {
-	node, isLeader := r.k.Conn.Groups().(giver)
-	if !isLeader {
+	node := r.k.Conn.Giver()
+	if node == nil {
 		r.failWith(coordinator.ErrNotCoordinator)
 		return
 	}
@@ -165,7 +158,7 @@ func (r request) replaceOwnGroup() {
 
 // takeBack undoes a give-back after the broker has refused the join, for a reason that the trial cannot show. The take is
 // refused if another member has made the group a streams group in the meantime.
-func (r request) takeBack(node giver) {
+func (r request) takeBack(node call.Giver) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
 	report := func(m coordinator.MoveReport) {
