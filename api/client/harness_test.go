@@ -59,7 +59,7 @@ func newKcoord(t testingT) *kcoord {
 	must(t, err)
 	t.Cleanup(func() { node.Close(); ids.Close(); markers.Close(); log.Close() })
 	k := kafka.New(kafka.Options{
-		Coordinator: node, Transactions: node, OffsetsPartitions: node.Partitions(), TransactionVersion: 2, Embedded: true, Upstream: up,
+		Node: node, OffsetsPartitions: node.Partitions(), TransactionVersion: 2, Embedded: true, Upstream: up,
 		Limits: kafka.Limits{MaxRequestBytes: 1 << 20, MaxIdle: time.Hour, MaxConnections: 100, MaxConnectionsPerIP: 100}, Log: zerolog.Nop(),
 	})
 	go func() { _ = k.Serve(l, &kafka.Listener{}) }() // ends with Shutdown

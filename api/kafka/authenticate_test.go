@@ -79,7 +79,7 @@ func runWithSASL(t *testing.T, lifetime time.Duration, test func(*testing.T, sas
 		s := &testServer{t: t, coordinator: newRecordingCoordinator(replyOK), log: &logLines{came: make(chan struct{}, 1)}}
 		s.up = upstream.Open(upstream.Options{Log: zerolog.Nop(), Dial: func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }})
 		defer s.up.Close()
-		s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log)})
+		s.srv = New(Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up, Log: zerolog.New(s.log)})
 		defer s.srv.Shutdown(t.Context())
 		test(t, saslServer{s, &port{node: -1, listener: &Listener{SASL: true, Dial: func(context.Context, int32, *x509.Certificate) (net.Conn, error) {
 			near, far := net.Pipe()

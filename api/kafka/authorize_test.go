@@ -81,7 +81,7 @@ func (listingNode) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 	reply([]txn.Response{&kmsg.ListTransactionsResponse{TransactionStates: states}}, nil)
 }
 
-func onlyLists(o *Options) { o.Coordinator, o.Transactions = listingNode{}, listingNode{} }
+func onlyLists(o *Options) { o.Node = listingNode{} }
 
 var namesAndErrors = regexp.MustCompile(`\b(?:Topic|Group|TransactionalID|ErrorCode):([^ 0]\w*)`)
 
@@ -184,7 +184,7 @@ type relayingLeader struct {
 
 func (l relayingLeader) Answer(ctx context.Context, client, principal string, frame []byte) ([]byte, error) {
 	l.wasAsked.Store(true)
-	return l.to.srv.Answer(ctx, &Role{Node: termNode{l.to.coordinator, listingNode{}}}, client, principal, frame)
+	return l.to.srv.Answer(ctx, &Role{Node: testNode{l.to.coordinator, listingNode{}}}, client, principal, frame)
 }
 
 type gatewayQuorum struct{ fakeQuorum }

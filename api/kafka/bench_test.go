@@ -63,7 +63,7 @@ func dialPipe(s *testServer) net.Conn {
 }
 
 func benchmark(b *testing.B, req kmsg.Request, depth int, dial func(*testServer) net.Conn) {
-	s := newTestServer(b, replyOK, func(o *Options) { o.Coordinator = instantCoordinator{} })
+	s := newTestServer(b, replyOK, func(o *Options) { o.Node = testNode{instantCoordinator{}, o.Node} })
 	s.topic("t")
 	nc := dial(s)
 	defer nc.Close()

@@ -93,7 +93,7 @@ func runWithStrictBroker(t *testing.T, lifetime time.Duration, test func(t *test
 				defer s.up.Close()
 				<-s.up.Ready()
 				hasStarted.Store(true)
-				s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log)})
+				s.srv = New(Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up, Log: zerolog.New(s.log)})
 				defer s.srv.Shutdown(t.Context())
 				test(t, s, b, func() *client {
 					c := saslServer{s, &port{node: -1, listener: &Listener{SASL: sasl}}}.connect()
@@ -217,7 +217,7 @@ func TestSidecarOfDeadBroker(t *testing.T) {
 
 		q := &fakeQuorum{}
 		q.follow()
-		s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log), Quorum: q})
+		s.srv = New(Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up, Log: zerolog.New(s.log), Quorum: q})
 		defer s.srv.Shutdown(t.Context())
 		c := sidecar.connect()
 		c.send(4, apiVersionsRequest())

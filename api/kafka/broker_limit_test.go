@@ -36,7 +36,7 @@ func withTroubledBroker(t *testing.T, name string, trouble func(*troubledBroker)
 			s.up = upstream.Open(upstream.Options{Addr: "broker:9092", Dial: b.dial, Log: zerolog.New(s.log)})
 			defer s.up.Close()
 			<-s.up.Ready()
-			s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up})
+			s.srv = New(Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up})
 			defer s.srv.Shutdown(t.Context())
 			for range 5 {
 				c := saslServer{s, &port{node: -1, listener: &Listener{}}}.connect()

@@ -77,7 +77,7 @@ type conn struct {
 	nodeKey     nodekey.Fingerprint // empty unless another kcoord has opened the connection; used by the reader
 	saslErr     error               // ends the connection after the response that reports it; used by the reader
 
-	role         *Role    // the role for the current request; nil outside a quorum; used by the reader
+	role         *Role    // the role for the current request; used by the reader
 	predatesTerm bool     // the connection was accepted in an earlier role; used by the reader
 	isRelayed    bool     // the client is connected to a follower
 	origin       *origin  // nil if the follower has authorized a single request itself, or if there is no follower
@@ -112,9 +112,7 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 	c.socket, _ = nc.(*net.TCPConn)
 	limitUnsent(c.socket, maxUnsent)
 	c.changed.L, c.writer = &c.mu, c.runWriter
-	if s.o.Quorum != nil {
-		c.role = s.o.Quorum.Role()
-	}
+	c.role = s.latestRole()
 	return c
 }
 

@@ -183,7 +183,7 @@ func TestFollowerReportsChangedGroupSettings(t *testing.T) {
 func TestWatchAndLogOfConsumerGroup(t *testing.T) {
 	s := newNodeServer(t, func(o *Options, node *coordinator.Options) { node.Log = o.Log })
 	s.topic("t")
-	changed, stop := s.srv.o.Coordinator.(*coordinator.Node).Watch("g")
+	changed, stop := s.srv.o.Node.(*coordinator.Node).Watch("g")
 	defer stop()
 	m := joinConsumer(s.client(), "g", "t")
 	<-changed

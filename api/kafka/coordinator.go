@@ -53,9 +53,6 @@ type Transactions interface {
 
 // Groups returns the coordinator of groups for the current request.
 func (c *conn) Groups() call.Groups {
-	if c.role == nil {
-		return c.srv.o.Coordinator
-	}
 	if c.IsFollower() {
 		return follower{leader: c.role.Leader, conn: c}
 	}
@@ -64,9 +61,6 @@ func (c *conn) Groups() call.Groups {
 
 // Transactions returns the coordinator of transactions for the current request.
 func (c *conn) Transactions() call.Transactions {
-	if c.role == nil {
-		return c.srv.o.Transactions
-	}
 	if c.IsFollower() {
 		return follower{leader: c.role.Leader, conn: c}
 	}
@@ -74,30 +68,15 @@ func (c *conn) Transactions() call.Transactions {
 }
 
 // Giver implements call.Ownership.
-func (c *conn) Giver() call.Giver {
-	if c.role == nil {
-		return c.srv.o.Coordinator
-	}
-	return c.role.Node
-}
-
-// latestCoordinator returns the coordinator or the leader of the latest term, because a request that the broker has
-// parked may outlast its own. Both are nil if there is none.
-func (c *conn) latestCoordinator() (Coordinator, Leader) {
-	if c.role == nil {
-		return c.srv.o.Coordinator, nil
-	}
-	role := c.srv.o.Quorum.Role()
-	return role.Node, role.Leader
-}
+func (c *conn) Giver() call.Giver { return c.role.Node }
 
 // Owns implements call.Ownership. A follower must ask its leader first.
 func (c *conn) Owns(name entity.Name) bool {
-	node, leader := c.latestCoordinator()
-	if node == nil {
-		return leader == nil
+	role := c.srv.latestRole()
+	if role.Node == nil {
+		return role.Leader == nil
 	}
-	return node.Has(name) && !c.belongsElsewhere(name)
+	return role.Node.Has(name) && !c.belongsElsewhere(name)
 }
 
 // ownerSource is a Node or a Leader.
@@ -106,17 +85,16 @@ type ownerSource interface {
 }
 
 // ownerSource returns nil if this node cannot reach a leader.
-func (c *conn) ownerSource() ownerSource {
-	node, leader := c.latestCoordinator()
-	if node != nil {
-		return node
+func (r *Role) ownerSource() ownerSource {
+	if r.Node != nil {
+		return r.Node
 	}
-	return leader
+	return r.Leader
 }
 
 // Owners implements call.Ownership. If there is no leader to ask, the handlers of kcoord's own names send the error.
 func (c *conn) Owners(questions []call.Question) []ownership.Answer {
-	source := c.ownerSource()
+	source := c.srv.latestRole().ownerSource()
 	if source == nil || len(questions) == 0 {
 		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
@@ -213,7 +191,7 @@ func (c *conn) confirmCoordinator(name entity.Name) error {
 		return err
 	}
 	var witnesses *cluster.Client
-	if node, _ := c.latestCoordinator(); node != nil {
+	if node := c.srv.latestRole().Node; node != nil {
 		witnesses, _ = node.Cluster().(*cluster.Client)
 	}
 	if witnesses == nil {
@@ -289,7 +267,7 @@ func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Respons
 // ListsBroker implements call.Ownership. A follower lists its broker itself. In a quorum of gateways, clients ask the
 // leader's own port in addition to the brokers' ports, so it must not repeat their names.
 func (c *conn) ListsBroker() bool {
-	hasOwners := c.ownerSource() != nil
+	hasOwners := c.srv.latestRole().ownerSource() != nil
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
 }
 
@@ -298,7 +276,7 @@ const accountTimeout = 5 * time.Second
 
 // ForwardWithAccount implements call.Broker.
 func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Response, error) {
-	node, _ := c.latestCoordinator()
+	node := c.srv.latestRole().Node
 	if node == nil {
 		return nil, coordinator.ErrNotCoordinator
 	}

@@ -36,7 +36,7 @@ func TestFollowerOfDeadBrokerRefusesConnections(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: noTransactions{}, Upstream: up, Log: zerolog.Nop(), Quorum: q})
+	s := New(Options{Node: testNode{newRecordingCoordinator(replyOK), noTransactions{}}, Upstream: up, Log: zerolog.Nop(), Quorum: q})
 	defer s.Shutdown(t.Context())
 	go s.Serve(heldsocket.NewRefusable(l), listener)
 
@@ -56,7 +56,7 @@ func TestFollowerOfDeadBrokerRefusesConnections(t *testing.T) {
 		}
 	}
 	await("a follower without a broker", syscall.ECONNREFUSED)
-	q.role.Store(&Role{Node: termNode{}})
+	q.role.Store(&Role{Node: testNode{}})
 	await("a leader without a broker", nil)
 	q.role.Store(&Role{})
 	await("a cut-off node without a broker", syscall.ECONNREFUSED)

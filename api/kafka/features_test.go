@@ -144,7 +144,7 @@ func TestRelayedUpdateDoesNotPassForTheCluster(t *testing.T) {
 	s := newTestServer(t, replyOK, func(o *Options) { o.Versions, o.Features = v, clusterGuard{} })
 	req := updateOf(featureupdate.SafeDowngrade, "transaction.version", 1)
 	req.Version = 2
-	answer, err := s.srv.Answer(t.Context(), nil, "127.0.0.1:1", "", kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
+	answer, err := s.srv.Answer(t.Context(), s.srv.latestRole(), "127.0.0.1:1", "", kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
 	if err != nil || !strings.Contains(string(answer), "the same features.scope") || v.Finalized().Epoch != 7 {
 		t.Errorf("%q, %v, %+v", answer, err, v.Finalized())
 	}

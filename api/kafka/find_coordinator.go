@@ -247,7 +247,7 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 // belongsElsewhere reports whether the current request has reached another coordinator broker than the one that leads its name's
 // partition. kcoord could serve it. But clients must leave a broker that has given up its partitions, because it may stop next.
 func (c *conn) belongsElsewhere(name entity.Name) bool {
-	if c.role == nil || c.handling == nil || !c.srv.hasDataBrokers() {
+	if c.srv.o.Quorum == nil || c.handling == nil || !c.srv.hasDataBrokers() {
 		return false
 	}
 	a := c.handling.API

@@ -73,7 +73,7 @@ func newClusterWith(t *testing.T, q Quorum, rest *proxy.Address, mapped ...int32
 	}
 	c.up = upstream.Open(upstream.Options{Seeds: []string{c.nodes[1].Addr().String(), c.nodes[2].Addr().String()}, Log: log, Refresh: 50 * time.Millisecond, OnBrokers: c.gw.See})
 	<-c.up.Ready()
-	c.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: threeTransactions{}, Quorum: q, Upstream: c.up, Log: log})
+	c.srv = New(Options{Node: testNode{newRecordingCoordinator(replyOK), threeTransactions{}}, Quorum: q, Upstream: c.up, Log: log})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -310,7 +310,7 @@ func TestQuorumOfGatewaysListsOnce(t *testing.T) {
 	if n := listed(1, "sarama") + listed(-1, "apache-kafka-java"); n != 0 {
 		t.Errorf("a follower lists %d groups", n)
 	}
-	q.role.Store(&Role{Node: termNode{Coordinator: newRecordingCoordinator(replyOK)}})
+	q.role.Store(&Role{Node: testNode{Coordinator: newRecordingCoordinator(replyOK)}})
 	if broker, own := listed(1, "sarama"), listed(-1, "apache-kafka-java"); broker != 0 || own != 2 {
 		t.Errorf("the leader lists %d groups at a broker's port, and %d at its own", broker, own)
 	}

@@ -47,10 +47,7 @@ func (c *conn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string
 // groupSettingsChanged makes the next heartbeats of some groups read their settings again, here and on the leader.
 func (s *Server) groupSettingsChanged(groups []string) {
 	s.o.Upstream.GroupSettingsChanged(groups)
-	if s.o.Quorum == nil {
-		return
-	}
-	if leader := s.o.Quorum.Role().Leader; leader != nil {
+	if leader := s.latestRole().Leader; leader != nil {
 		leader.GroupSettingsChanged(groups)
 	}
 }

@@ -255,7 +255,7 @@ func newListenerServer(t testing.TB, listener *Listener, decide func(group.Reque
 		return s.broker.Dial(ctx)
 	}})
 	<-s.up.Ready()
-	o := Options{Coordinator: s.coordinator, Transactions: noTransactions{}, OffsetsPartitions: 50, Upstream: s.up, Log: log}
+	o := Options{Node: testNode{s.coordinator, noTransactions{}}, OffsetsPartitions: 50, Upstream: s.up, Log: log}
 	for _, c := range change {
 		c(&o)
 	}

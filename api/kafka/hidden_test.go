@@ -59,7 +59,7 @@ func (o *blindOwners) ownerOf(group string) ownership.Owner {
 func newBlindServer(t *testing.T, po passOptions) (*passServer, *blindOwners) {
 	owners := &blindOwners{recordingCoordinator: newRecordingCoordinator(replyOK), known: map[entity.Name]ownership.Answer{}}
 	po.change = func(o *Options) {
-		o.Coordinator = owners
+		o.Node = testNode{owners, o.Node}
 		if po.isFollower {
 			o.Quorum.(*fakeQuorum).role.Store(&Role{Leader: ownersLeader{owners: owners}})
 		}
@@ -238,7 +238,7 @@ func TestOnlyNodesOfTheQuorumReachTheBrokerBehindASidecar(t *testing.T) {
 			s := newPassServer(t, passOptions{change: func(o *Options) {
 				if c.voters != nil {
 					q := &keyQuorum{keys: c.voters}
-					q.role.Store(&Role{Node: termNode{o.Coordinator, o.Transactions}})
+					q.role.Store(&Role{Node: o.Node})
 					o.Quorum = q
 				}
 			}})

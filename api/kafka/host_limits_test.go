@@ -46,7 +46,7 @@ func (s *hostServer) run(t *testing.T, test func(*testing.T, *hostServer)) {
 		s.up = upstream.Open(upstream.Options{WatchHostACLs: true, Dial: func(context.Context) (net.Conn, error) { return s.dial(false), nil }})
 		defer s.up.Close()
 		<-s.up.Ready()
-		s.srv = New(Options{Coordinator: s.coordinator, Transactions: noTransactions{}, Upstream: s.up, Log: zerolog.New(s.log)})
+		s.srv = New(Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up, Log: zerolog.New(s.log)})
 		defer s.srv.Shutdown(t.Context())
 		test(t, s)
 	})
@@ -240,7 +240,7 @@ func TestProducerPausesWhileACLsAreUnknown(t *testing.T) {
 		s := &hostServer{testServer: &testServer{t: t}}
 		s.up = upstream.Open(upstream.Options{WatchHostACLs: true, Addr: "broker:9092", Dial: func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }})
 		defer s.up.Close()
-		s.srv = New(Options{Coordinator: newRecordingCoordinator(replyOK), Transactions: noTransactions{}, Upstream: s.up})
+		s.srv = New(Options{Node: testNode{newRecordingCoordinator(replyOK), noTransactions{}}, Upstream: s.up})
 		defer s.srv.Shutdown(t.Context())
 		c, began := s.clientAt(otherHost), time.Now()
 		c.send(7, &kmsg.ProduceRequest{Acks: 1})

@@ -132,7 +132,7 @@ func TestIdleConnectionsHaveSmallStacks(t *testing.T) {
 	const clients = 50
 	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // the collector shrinks stacks
 	runWithSASL(t, 0, func(t *testing.T, s saslServer) {
-		s.port.listener, s.srv.o.Coordinator = &Listener{}, deepCoordinator{s.coordinator}
+		s.port.listener, s.srv.singleRole.Node = &Listener{}, testNode{deepCoordinator{s.coordinator}, s.srv.o.Node}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for range clients {

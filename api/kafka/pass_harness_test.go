@@ -130,7 +130,7 @@ func newPassServer(t *testing.T, po passOptions) *passServer {
 	}
 	s.up = upstream.Open(uo)
 	<-s.up.Ready()
-	o := Options{Coordinator: s.owners, Transactions: threeTransactions{}, OffsetsPartitions: 50, Upstream: s.up, Log: zerolog.Nop()}
+	o := Options{Node: testNode{s.owners, threeTransactions{}}, OffsetsPartitions: 50, Upstream: s.up, Log: zerolog.Nop()}
 	if po.isFollower {
 		q := &fakeQuorum{}
 		q.role.Store(&Role{Leader: ownersLeader{owners: s.owners}})

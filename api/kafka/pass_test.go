@@ -212,7 +212,7 @@ func TestOffsetsInVersion0ReachTheCoordinator(t *testing.T) {
 }
 
 func TestVersion0NeedsTheClientsRights(t *testing.T) {
-	s := newTestServer(t, replyOK, func(o *Options) { o.Coordinator = &namedOwners{} }) // using its account would panic
+	s := newTestServer(t, replyOK, func(o *Options) { o.Node = testNode{&namedOwners{}, o.Node} }) // using its account would panic
 	commit := commitOf(topicOf("t", s.topic("t"), 0))
 	commit.Group = "broker"
 	c := s.clientWith(allowing("t"))

@@ -31,7 +31,7 @@ func (w *waitingTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
 
 func newWaitingServer(t *testing.T, authorize bool) (*passServer, *waitingTxns) {
 	w := &waitingTxns{}
-	return newPassServer(t, passOptions{authorize: authorize, change: func(o *Options) { o.Transactions = w }}), w
+	return newPassServer(t, passOptions{authorize: authorize, change: func(o *Options) { o.Node = testNode{o.Node, w} }}), w
 }
 
 func TestOnlyAnAcceptedRequestMovesAnID(t *testing.T) {
@@ -87,7 +87,7 @@ func (f *formerTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
 
 func TestMoveAnswersTheVerificationOfADataBroker(t *testing.T) {
 	shard := &formerTxns{}
-	s := newPassServer(t, passOptions{versions: versionRanges{kmsg.AddPartitionsToTxn: {0, 5}}, change: func(o *Options) { o.Transactions = shard }})
+	s := newPassServer(t, passOptions{versions: versionRanges{kmsg.AddPartitionsToTxn: {0, 5}}, change: func(o *Options) { o.Node = testNode{o.Node, shard} }})
 	var passed []string
 	s.answer(kmsg.AddPartitionsToTxn, func(req kmsg.Request) kmsg.Response {
 		resp := kmsg.NewPtrAddPartitionsToTxnResponse()

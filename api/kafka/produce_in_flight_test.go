@@ -38,8 +38,8 @@ func (w *inFlightCounter) Txn(req txn.Request, reply func(txn.Response, error)) 
 func newCountingServer(t *testing.T) (s *testServer, w *inFlightCounter, c *client, p *kmsg.InitProducerIDResponse) {
 	t.Helper()
 	s = newNodeServer(t, asKafka)
-	w = &inFlightCounter{s.srv.o.Transactions, make(chan struct{}, 9), make(chan txn.EndWrite, 9)}
-	s.srv.o.Transactions, s.srv.produce.Transactions = w, w
+	w = &inFlightCounter{s.srv.o.Node, make(chan struct{}, 9), make(chan txn.EndWrite, 9)}
+	s.srv.singleRole.Node, s.srv.produce.Transactions = testNode{s.srv.o.Node, w}, w
 	s.topic("t")
 	c = s.client()
 	p = begin(c, "x")
@@ -90,7 +90,7 @@ func TestProduceEndIsReported(t *testing.T) {
 
 	b.stopAnswering()
 	groups := newRecordingCoordinator(parkAll)
-	s.srv.o.Coordinator = groups
+	s.srv.singleRole.Node = testNode{groups, w}
 	c = s.client()
 	before := c.send(4, heartbeatOf("g"))
 	slow := <-groups.parked // this parked request keeps the connection open
@@ -116,7 +116,7 @@ func TestProduceEndAfterClientReset(t *testing.T) {
 	b := s.fakeBroker(t)
 	b.stopAnswering()
 	groups := newRecordingCoordinator(parkAll)
-	s.srv.o.Coordinator = groups
+	s.srv.singleRole.Node = testNode{groups, w}
 	x := "x"
 	c := s.client()
 	remote := c.nc.LocalAddr().String()

@@ -46,7 +46,7 @@ func (willingTransactions) Txn(_ txn.Request, reply func(txn.Response, error)) {
 
 // From a former leader, the refusal could reach the producer after the new leader has acknowledged the first batch.
 func TestOnlyTheLeadersPortRefusesASequence(t *testing.T) {
-	s := newPassServer(t, passOptions{isGateway: true, change: func(o *Options) { o.Transactions = willingTransactions{} }})
+	s := newPassServer(t, passOptions{isGateway: true, change: func(o *Options) { o.Node = testNode{o.Node, willingTransactions{}} }})
 	second := numbered(records(&kmsg.InitProducerIDResponse{ProducerID: 7}, true), 5)
 	for node := range int32(3) {
 		want := kerr.NotLeaderForPartition.Code

@@ -214,7 +214,7 @@ func numbered(batch []byte, n int32) []byte {
 // the first ones again.
 func TestRetriedProduceStaysInOrder(t *testing.T) {
 	s := newNodeServer(t, asKafka)
-	node := &slowTransactions{Transactions: s.srv.o.Transactions}
+	node := &slowTransactions{Transactions: s.srv.o.Node}
 	s.srv.produce.Transactions = node
 	s.srv.produce.Order = firstbatch.New(func(_ context.Context, _ int32, _ int64, asked []entity.TopicPartition) firstbatch.Codes {
 		return firstbatch.Codes{asked[0]: kerr.UnknownProducerID.Code}

@@ -34,10 +34,20 @@ type Quorum interface {
 	Gate(listener string, broker int32) *reroute.Gate
 }
 
-// Role is the part that this node plays during one term. Both fields are nil while it cannot reach a leader.
+// Role is the part that this node plays during one term. Both fields are nil while it cannot reach a leader. A single
+// kcoord has one constant Role.
 type Role struct {
-	Node   Node   // set on the leader
+	Node   Node   // set on the leader, and on a single kcoord
 	Leader Leader // set on a follower
+}
+
+// latestRole returns the role of the latest term. It may be newer than a connection's role, because a request that the
+// broker has parked may outlast its term.
+func (s *Server) latestRole() *Role {
+	if s.o.Quorum == nil {
+		return &s.singleRole
+	}
+	return s.o.Quorum.Role()
 }
 
 // Node is a *coordinator.Node.
@@ -102,7 +112,7 @@ func (c *conn) nextFrame() (int, error) {
 }
 
 // IsFollower reports whether the current request has reached a node of a quorum that does not lead.
-func (c *conn) IsFollower() bool { return c.role != nil && c.role.Node == nil }
+func (c *conn) IsFollower() bool { return c.role.Node == nil }
 
 // produceChecker returns the checker for one Produce. The end of the Produce is reported to the term that allowed it.
 func (s *Server) produceChecker() *proxy.ProduceChecker {
@@ -125,10 +135,7 @@ func (s *Server) produceChecker() *proxy.ProduceChecker {
 // new topic with the id of a deleted one.
 func (s *Server) topicsChanged(deleted bool) {
 	s.o.Upstream.Topics().Changed(deleted)
-	if s.o.Quorum == nil {
-		return
-	}
-	if leader := s.o.Quorum.Role().Leader; leader != nil {
+	if leader := s.latestRole().Leader; leader != nil {
 		leader.TopicsChanged(deleted)
 	}
 }

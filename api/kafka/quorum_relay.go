@@ -13,7 +13,7 @@ import (
 // IsForLeader reports whether a follower passes a request on to the leader. Clients send these requests to any broker,
 // without FindCoordinator, so they would not recover from NOT_COORDINATOR.
 func (c *conn) IsForLeader(k *call.Call) bool {
-	if c.role == nil || c.role.Leader == nil {
+	if c.role.Leader == nil {
 		return false
 	}
 	switch k.API.Key {

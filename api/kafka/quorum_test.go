@@ -33,7 +33,8 @@ func (*fakeQuorum) Leader() (Peer, bool) {
 	return Peer{Node: 2, Broker: 5, Address: proxy.Address{Host: "leader", Port: 9}}, true
 }
 
-type termNode struct {
+// testNode combines a coordinator of groups with one of transactions.
+type testNode struct {
 	Coordinator
 	Transactions
 }
@@ -84,13 +85,13 @@ func TestWaitingRequestKeepsItsTerm(t *testing.T) {
 	s, q := newQuorumServer(t)
 	commit, join := commitOf(topicOf("t", s.topic("t"), 0)), joinOf("g")
 	commit.Version, join.Version = 8, 5
-	q.role.Store(&Role{Node: termNode{Coordinator: s.coordinator}})
+	q.role.Store(&Role{Node: testNode{Coordinator: s.coordinator}})
 	c := s.client()
 	if _, err := c.nc.Write(append(frame(1, join), frame(2, commit)...)); err != nil {
 		t.Fatal(err)
 	}
 	first, next := <-s.coordinator.parked, newRecordingCoordinator(replyOK)
-	q.role.Store(&Role{Node: termNode{Coordinator: next}})
+	q.role.Store(&Role{Node: testNode{Coordinator: next}})
 	first.reply(nil, coordinator.ErrNotCoordinator)
 	recv[*kmsg.JoinGroupResponse](c, 1, join)
 	recv[*kmsg.OffsetCommitResponse](c, 2, commit)
@@ -183,7 +184,7 @@ func TestLateRequestFromEarlierTerm(t *testing.T) {
 	q := &fakeQuorum{}
 	var options *coordinator.Options
 	s := newNodeServer(t, func(o *Options, no *coordinator.Options) { o.Quorum, options = q, no })
-	q.role.Store(&Role{Node: s.srv.o.Coordinator.(Node)})
+	q.role.Store(&Role{Node: s.srv.o.Node})
 	s.topic("t")
 	ender, committer, versionTwo := greeted(s.client()), greeted(s.client()), greeted(s.client())
 	unknown := s.client()

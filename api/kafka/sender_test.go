@@ -18,13 +18,13 @@ func TestCommitsNameTheirSender(t *testing.T) {
 	q.role.Store(&Role{})
 	s := newTestServer(t, replyOK, func(o *Options) { o.Quorum = q })
 	n := s.namesWith("t")
-	q.role.Store(&Role{Node: termNode{s.coordinator, listingNode{}}})
+	q.role.Store(&Role{Node: testNode{s.coordinator, listingNode{}}})
 	do[*kmsg.OffsetCommitResponse](s.client(), 0, n.Commit()) // kcoord learns about the topic
 	s.up.Close()                                              // a refresh would replace the versions
 	versions := s.up.Versions()                               // the embedded broker lacks the request that names a principal
 	versions.ApiKeys = append(versions.ApiKeys, apiRange(kmsg.CreateDelegationToken, 0, 3))
 	for name, role := range map[string]*Role{
-		"leader":   {Node: termNode{s.coordinator, listingNode{}}},
+		"leader":   {Node: testNode{s.coordinator, listingNode{}}},
 		"follower": {Leader: relayingLeader{to: s, wasAsked: new(atomic.Bool)}},
 	} {
 		q.role.Store(role)

@@ -32,12 +32,11 @@ import (
 
 // Options configure a Server. Limits of zero stand for Kafka's defaults.
 type Options struct {
-	Coordinator  Coordinator
-	Transactions Transactions
-	Versions     Versions // nil: no version is finalized
+	Node     Node     // the coordinator of a single kcoord; nil in a quorum
+	Versions Versions // nil: no version is finalized
 	// Features lets ApiVersions and UpdateFeatures concern the cluster. With nil, they concern Versions.
 	Features features.Guard
-	// Quorum replaces Coordinator and Transactions. It is nil if kcoord runs alone.
+	// Quorum replaces Node. It is nil if kcoord runs alone.
 	Quorum Quorum
 	// Layout is nil unless kcoord is a sidecar.
 	Layout relay.Layout
@@ -66,21 +65,22 @@ type Options struct {
 
 // Server accepts connections and speaks Kafka's protocol.
 type Server struct {
-	o         Options
-	apis      []call.API // sorted by key
-	table     map[kmsg.Key]*call.API
-	shared    call.Server
-	m         *metrics
-	ctx       context.Context // ends when Shutdown stops waiting
-	cancel    context.CancelFunc
-	closedLog logLimit      // limits the log lines about closed connections
-	accepted  atomic.Uint64 // number of connections so far
-	sockets   openSockets
-	memory    memory
-	stacks    stacks.Pool
-	produce   *proxy.ProduceChecker
-	limits    atomic.Pointer[Limits]
-	sweeps    *time.Ticker // Limit sets its interval
+	o          Options
+	singleRole Role       // unused in a quorum
+	apis       []call.API // sorted by key
+	table      map[kmsg.Key]*call.API
+	shared     call.Server
+	m          *metrics
+	ctx        context.Context // ends when Shutdown stops waiting
+	cancel     context.CancelFunc
+	closedLog  logLimit      // limits the log lines about closed connections
+	accepted   atomic.Uint64 // number of connections so far
+	sockets    openSockets
+	memory     memory
+	stacks     stacks.Pool
+	produce    *proxy.ProduceChecker
+	limits     atomic.Pointer[Limits]
+	sweeps     *time.Ticker // Limit sets its interval
 
 	workarounds *workarounds.Server
 	isGateway   atomic.Bool // set by Serve
@@ -119,10 +119,10 @@ func New(o Options) *Server {
 	s := &Server{
 		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{}, perListener: map[*Listener]int{},
-		shared: call.Server{Topics: o.Upstream.Topics(), GroupSettings: o.Upstream.GroupSettings(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
-		memory: newMemory(), translator: legacy.NewTranslator(),
+		shared:     call.Server{Topics: o.Upstream.Topics(), GroupSettings: o.Upstream.GroupSettings(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
+		singleRole: Role{Node: o.Node}, memory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
-			Transactions: o.Transactions, Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Embedded: o.Embedded,
+			Transactions: o.Node, Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Embedded: o.Embedded,
 			ErrorCode: call.Code, ProduceCode: func(version, code int16) int16 { return call.TxnCodeFor(kmsg.Produce, version, code) },
 		},
 	}

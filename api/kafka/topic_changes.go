@@ -93,10 +93,7 @@ func (s *Server) topicsChangedByName(names []string, deleted bool) {
 		return
 	}
 	s.o.Upstream.Topics().ChangedByName(names, deleted)
-	if s.o.Quorum == nil {
-		return
-	}
-	if leader := s.o.Quorum.Role().Leader; leader != nil {
+	if leader := s.latestRole().Leader; leader != nil {
 		leader.TopicsChangedByName(names, deleted)
 	}
 }

@@ -42,7 +42,7 @@ func newNodeServer(t testing.TB, change ...func(*Options, *coordinator.Options))
 		if node, err = coordinator.Open(no); err != nil {
 			t.Fatal(err)
 		}
-		o.Coordinator, o.Transactions, o.OffsetsPartitions = node, node, node.Partitions()
+		o.Node, o.OffsetsPartitions = node, node.Partitions()
 		t.Cleanup(func() {
 			closeNode()
 			ids.Close()

@@ -225,7 +225,7 @@ func (s *server) newKafka() *kafka.Server {
 		o.Quorum, o.Versions = s.quorum, s.quorum
 	} else {
 		node := s.nodes.open.Load()
-		o.Coordinator, o.Transactions, o.Versions = node, node, node.Versions
+		o.Node, o.Versions = node, node.Versions
 	}
 	if !s.isEmbedded {
 		o.Features = featureguard.Router{Local: &s.features, Quorum: o.Quorum, Scope: s.config.FeaturesScope, Finalized: s.finalized}
