@@ -39,10 +39,7 @@ type backups struct {
 }
 
 // SaveBackup streams a backup.
-func (b *backups) SaveBackup(req *adminpb.SaveBackupRequest, stream adminpb.Backups_SaveBackupServer) error {
-	if b.source == nil {
-		return b.UnimplementedBackupsServer.SaveBackup(req, stream)
-	}
+func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backups_SaveBackupServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	// Every reply of a shard proves that this node still leads, and so has all acknowledged records. Inspect does not

@@ -16,18 +16,18 @@ import (
 type node struct {
 	adminpb.UnimplementedNodeServer
 	description *adminpb.DescribeNodeResponse
-	condition   func(context.Context) *adminpb.NodeCondition    // may be nil
-	replicas    func(context.Context) (cluster.Replicas, error) // may be nil
+	condition   func(context.Context) *adminpb.NodeCondition
+	replicas    func(context.Context) (cluster.Replicas, error)
 }
 
 // DescribeNode describes the process. On request, it adds its current condition and the state of the replicas.
 func (n *node) DescribeNode(ctx context.Context, req *adminpb.DescribeNodeRequest) (*adminpb.DescribeNodeResponse, error) {
 	resp := &adminpb.DescribeNodeResponse{}
 	proto.Merge(resp, n.description)
-	if req.GetCondition() && n.condition != nil {
+	if req.GetCondition() {
 		resp.Condition = withValidTexts(n.condition(ctx))
 	}
-	if req.GetReplicas() && n.replicas != nil {
+	if req.GetReplicas() {
 		r, err := n.replicas(ctx)
 		if err != nil {
 			return nil, status.Error(codes.Unavailable, validText(err.Error()))
@@ -62,13 +62,10 @@ func withValidTexts(c *adminpb.NodeCondition) *adminpb.NodeCondition {
 
 type statusService struct {
 	adminpb.UnimplementedStatusServer
-	describe func(context.Context) (*adminpb.DescribeStatusResponse, error) // may be nil
+	describe func(context.Context) (*adminpb.DescribeStatusResponse, error)
 }
 
 // DescribeStatus reports the problems that need an operator's attention.
-func (s *statusService) DescribeStatus(ctx context.Context, req *adminpb.DescribeStatusRequest) (*adminpb.DescribeStatusResponse, error) {
-	if s.describe == nil {
-		return s.UnimplementedStatusServer.DescribeStatus(ctx, req)
-	}
+func (s *statusService) DescribeStatus(ctx context.Context, _ *adminpb.DescribeStatusRequest) (*adminpb.DescribeStatusResponse, error) {
 	return s.describe(ctx)
 }

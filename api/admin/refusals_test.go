@@ -97,11 +97,11 @@ func TestFindingsAboutRefusals(t *testing.T) {
 		"nameless 20m":                   {"commits-refused"},
 		"offsets join nameless 20s":      {""},
 
-		refused + "3h":                     {""},
-		"offsets" + refused + "plain 3h":   {"expired"},
-		refused + "delete":                 {""},
-		"offsets" + refused + "cure":       {""},
-		"offsets" + refused + "plain cure": {""},
+		refused + "3h":                                               {""},
+		"offsets" + refused + "plain 3h":                             {"expired"},
+		refused + "delete":                                           {""},
+		"offsets" + refused + "cure":                                 {""},
+		"offsets" + refused + "plain cure":                           {""},
 		"offsets" + refused + "cure exempt producer rewind nameless": {""},
 
 		"offsets join stale stale stale 20s":                 {""},

@@ -69,7 +69,7 @@ type Options struct {
 	BrokerOf    func(quorum.Member) int32 // returns the broker of a node of the quorum, or -1; may be nil
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
-	Backups     Backups        // nil: SaveBackup is not implemented
+	Backups     Backups
 	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. nil: kcoord owns everything.
 	CurrentNode func() *coordinator.Node
 	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
@@ -81,13 +81,13 @@ type Options struct {
 	RefusedDowngrade func() *features.Refusal
 	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents and samples the logs, until Drain.
 	Metrics prometheus.Registerer
-	// Condition returns the part of the node's description that changes. It may be nil.
+	// Condition returns the part of the node's description that changes.
 	Condition func(context.Context) *adminpb.NodeCondition
-	// Replicas asks the brokers which replicas are in sync. It may be nil.
+	// Replicas asks the brokers which replicas are in sync.
 	Replicas func(context.Context) (cluster.Replicas, error)
-	// Reload reads the settings of this node again. It fails only if its context ends. nil: ReloadSettings is not implemented.
+	// Reload reads the settings of this node again. It fails only if its context ends.
 	Reload func(context.Context) (*adminpb.ReloadSettingsResponse, error)
-	// Status computes the answer of DescribeStatus. nil: that call is not implemented.
+	// Status computes the answer of DescribeStatus.
 	Status func(context.Context) (*adminpb.DescribeStatusResponse, error)
 }
 

@@ -17,10 +17,7 @@ type settings struct {
 }
 
 // ReloadSettings reloads the settings of this node, and logs the caller.
-func (s *settings) ReloadSettings(ctx context.Context, req *adminpb.ReloadSettingsRequest) (*adminpb.ReloadSettingsResponse, error) {
-	if s.reload == nil {
-		return s.UnimplementedSettingsServer.ReloadSettings(ctx, req)
-	}
+func (s *settings) ReloadSettings(ctx context.Context, _ *adminpb.ReloadSettingsRequest) (*adminpb.ReloadSettingsResponse, error) {
 	resp, err := s.reload(ctx)
 	if err != nil {
 		return nil, status.FromContextError(err).Err()
