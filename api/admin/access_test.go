@@ -126,7 +126,7 @@ func (l logLines) Write(line []byte) (int, error) {
 func TestPrincipalCannotBeForged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines := make(logLines, 10)
-		leader := New(Options{Access: testAccess(t), Router: routeTo(t, nil), Coordinator: slowDisk{}, Log: zerolog.New(lines)})
+		leader := New(Options{Access: testAccess(t), Router: routeTo(t, nil), Coordinator: slowDisk{}, CurrentNode: always(openNode(t)), Log: zerolog.New(lines)})
 		toLeader := leaderConn(t, leader.ServeFollowers)
 		for _, s := range []*Server{New(Options{Access: testAccess(t), Router: routeTo(t, toLeader)}), leader} {
 			groups := adminpb.NewGroupsClient(dial(t, s))

@@ -29,7 +29,7 @@ func (slowDisk) Group(_ group.Request, reply func(group.Response, error)) {
 func TestLogsChangeAfterDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
-		g := &groups{inspector: &inspect.Inspector{}, coordinator: slowDisk{}, log: zerolog.New(&log)}
+		g := &groups{inspector: inspect.Of(openNode(t)), coordinator: slowDisk{}, log: zerolog.New(&log)}
 		ctx, disconnect := context.WithCancel(t.Context())
 		disconnect()
 		if _, err := g.DeleteGroup(ctx, &adminpb.DeleteGroupRequest{Group: "g"}); err != nil {

@@ -38,7 +38,7 @@ func withExtras(t *testing.T, hook func(), test func(*testing.T, *harness, *lags
 		logs := &lags.Logs{Brokers: brokers, Accidents: accidents.New(brokers)}
 		w := &harness{reflectionClient: &reflectionClient{t: t}, node: openNode(t)}
 		w.commit("g", 0, 50)
-		w.server = New(Options{Coordinator: w.node, Broker: &Broker{logs: logs}, Metrics: prometheus.NewRegistry()})
+		w.server = New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: &Broker{logs: logs}, Metrics: prometheus.NewRegistry()})
 		defer w.server.Drain(t.Context())
 		test(t, w, logs)
 	})

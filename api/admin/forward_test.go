@@ -32,7 +32,7 @@ func leaderConn(t *testing.T, serve func(net.Listener) error) *grpc.ClientConn {
 
 func TestHandoverIsLeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		leader := New(Options{Router: routeTo(t, nil), Coordinator: deposed{}})
+		leader := New(Options{Router: routeTo(t, nil), Coordinator: deposed{}, CurrentNode: always(openNode(t))})
 		for _, s := range []*Server{New(Options{Router: routeTo(t, leaderConn(t, leader.ServeFollowers))}), leader} {
 			groups := adminpb.NewGroupsClient(dial(t, s))
 			if _, err := groups.DeleteGroup(t.Context(), &adminpb.DeleteGroupRequest{Group: "g"}); !IsLeaderChange(err) {

@@ -72,9 +72,16 @@ func newHarness(t *testing.T) *harness {
 		t.Fatal(err)
 	}
 	t.Cleanup(w.apiBroker.Close)
-	w.server = New(Options{Coordinator: w.node, Versions: w.node.Versions, Broker: w.apiBroker, Node: &adminpb.DescribeNodeResponse{Listen: "here:1"}})
+	w.server = New(Options{
+		Coordinator: w.node, CurrentNode: always(w.node), Versions: w.node.Versions, Broker: w.apiBroker, Node: &adminpb.DescribeNodeResponse{Listen: "here:1"},
+	})
 	w.reflectionClient = newReflectionClient(t, dial(t, w.server))
 	return w
+}
+
+// always returns an Options.CurrentNode for one node.
+func always(n *coordinator.Node) func() *coordinator.Node {
+	return func() *coordinator.Node { return n }
 }
 
 func openNode(t *testing.T) *coordinator.Node {

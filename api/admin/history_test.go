@@ -15,7 +15,7 @@ import (
 // A reader can see which principal has deleted a group, and plan its restore. Only a writer can apply the plan.
 func TestRolesInRestore(t *testing.T) {
 	w := newHarness(t)
-	conn := dial(t, New(Options{Access: testAccess(t), Coordinator: w.node, Broker: w.apiBroker}))
+	conn := dial(t, New(Options{Access: testAccess(t), Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker}))
 	past, offsets := adminpb.NewHistoryClient(conn), adminpb.NewOffsetsClient(conn)
 	viewer, ops := withToken(t, "viewer"), withToken(t, "ops")
 	w.commit("g", 0, 1) // the log begins at 2
@@ -51,7 +51,7 @@ func TestRolesInRestore(t *testing.T) {
 // TestUndoBesideAnOfflinePartition also has a jump in that partition, which kcoord cannot compare with the log.
 func TestUndoBesideAnOfflinePartition(t *testing.T) {
 	w := newHarness(t)
-	conn := dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))
+	conn := dial(t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker}))
 	past, offsets := adminpb.NewHistoryClient(conn), adminpb.NewOffsetsClient(conn)
 	for _, offset := range []int64{1, 2, 3, 1000, 1001} {
 		w.commit("g", 1, offset)

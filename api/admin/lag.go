@@ -47,7 +47,7 @@ func (s *lagService) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroups
 	}
 	in := s.lags.Inspector
 	resp := surveyMessage(in, v)
-	resp.MirrorOff = in.HasOwners && !in.HasMirror()
+	resp.MirrorOff = !in.HasMirror()
 	if snapshot := v.Snapshot; snapshot != nil {
 		resp.LagAgeMs = time.Since(snapshot.Began).Milliseconds()
 		resp.EndsUnknown = errorText(cmp.Or(snapshot.EndsUnknown, snapshot.BrokerEndsUnknown))

@@ -34,11 +34,11 @@ func TestListGroupsWithLag(t *testing.T) {
 	w.commit("beyond", 0, 15)
 	w.commit("beyond", 1, 9)
 	got := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`))
-	if want := `{"groups":[{"group":"beyond","state":"Empty","type":"classic","lag":"1","unknown_partitions":1},{"group":"late","state":"Empty","type":"classic","lag":"11"}]}`; got != want {
+	if want := `{"groups":[{"group":"beyond","state":"Empty","type":"classic","lag":"1","owner":"kcoord","unknown_partitions":1},{"group":"late","state":"Empty","type":"classic","lag":"11","owner":"kcoord"}],"mirror_off":true}`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 	got = w.call("Groups/ListGroups", `{"pattern":"la.*|bey"}`)
-	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic"}]}`; got != want {
+	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic","owner":"kcoord"}],"mirror_off":true}`; got != want {
 		t.Errorf("%s, not %s", got, want)
 	}
 	if st, _ := w.mustFail("Groups/ListGroups", `{"pattern":"("}`); st.Code() != codes.InvalidArgument {
@@ -49,7 +49,7 @@ func TestListGroupsWithLag(t *testing.T) {
 	w.cluster.Close()
 	w.apiBroker.info.Timeout = 200 * time.Millisecond
 	got = withoutFindings(w.call("Groups/ListGroups", `{"lag":true,"pattern":"late"}`))
-	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic","unknown_partitions":2}],"ends_unknown":"the `; !strings.HasPrefix(got, want) {
+	if want := `{"groups":[{"group":"late","state":"Empty","type":"classic","owner":"kcoord","unknown_partitions":2}],"ends_unknown":"the `; !strings.HasPrefix(got, want) {
 		t.Errorf("%s does not begin with %s", got, want)
 	}
 }
@@ -63,7 +63,7 @@ func TestListGroupsInPages(t *testing.T) {
 	for i := range n {
 		w.commit(fmt.Sprint(i), 0, 4)
 	}
-	api := adminpb.NewGroupsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
+	api := adminpb.NewGroupsClient(dial(t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker})))
 	first, err := api.ListGroups(t.Context(), &adminpb.ListGroupsRequest{Lag: true, RecentLag: true, Paged: true})
 	if err != nil || first.NextPage == nil || first.LagAgeMs != nil {
 		t.Fatalf("the first page: %v, next page %d, age %d", err, first.GetNextPage(), first.GetLagAgeMs())
@@ -138,7 +138,7 @@ func TestSurveyGroups(t *testing.T) {
 	w.commitTo("many-deleted", "gone", 0, 1)
 	w.commit("few", 0, 9)
 	w.join("few")
-	api := adminpb.NewLagsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
+	api := adminpb.NewLagsClient(dial(t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker})))
 	survey := func(req *adminpb.SurveyGroupsRequest) *adminpb.SurveyGroupsResponse {
 		for {
 			resp, err := api.SurveyGroups(t.Context(), req)

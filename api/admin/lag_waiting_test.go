@@ -65,7 +65,7 @@ func (w *harness) expectLag(id, want string) *adminpb.DescribedGroup {
 		}
 		return fmt.Sprintf("%d records, %d lost, %.0f min", records, lost, 10*math.Round(*seconds/600))
 	}
-	api := adminpb.NewGroupsClient(dial(w.t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
+	api := adminpb.NewGroupsClient(dial(w.t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker})))
 	for attempt := 1; ; attempt++ { // on a busy machine, a call may end before its search
 		list, err := api.ListGroups(w.t.Context(), &adminpb.ListGroupsRequest{Lag: true, Pattern: id})
 		if err != nil {
@@ -151,7 +151,7 @@ func TestUnknownLagOfGroups(t *testing.T) {
 	w.newTopic("returns", batch{1, time.Hour, ""})
 	w.commitTo("two-topics", "returns", 0, 1)
 	w.joinWith("two-topics", kmsg.ConsumerMemberAssignmentTopic{Topic: "orders", Partitions: []int32{0, 1}}, kmsg.ConsumerMemberAssignmentTopic{Topic: "returns", Partitions: []int32{0}})
-	conn := dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))
+	conn := dial(t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker}))
 	list, err := adminpb.NewGroupsClient(conn).ListGroups(t.Context(), &adminpb.ListGroupsRequest{Lag: true})
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +215,7 @@ func TestChartOfPartitionWithoutOffset(t *testing.T) {
 
 func (w *harness) endOfChart(group string) (now *adminpb.LagPoint, note string) {
 	w.t.Helper()
-	server := dial(w.t, New(Options{Coordinator: w.node, Broker: w.apiBroker}))
+	server := dial(w.t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker}))
 	chart, err := adminpb.NewLagsClient(server).ListGroupLag(w.t.Context(), &adminpb.ListGroupLagRequest{Group: group})
 	if err != nil {
 		w.t.Fatal(err)

@@ -43,7 +43,7 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 		own = append(own, g.onlyRefused(pattern)...)
 	}
 	slices.SortFunc(own, func(a, b group.Listed) int { return strings.Compare(a.ID, b.ID) })
-	resp := &adminpb.ListGroupsResponse{NextPage: nextPage, MirrorOff: g.inspector.HasOwners && !g.inspector.HasMirror()}
+	resp := &adminpb.ListGroupsResponse{NextPage: nextPage, MirrorOff: !g.inspector.HasMirror()}
 	judge := lags.Judge{Node: g.inspector.Node(), Rules: g.lags.Cache.Rules()}
 	if req.GetLag() {
 		resp.Judged = unlessZero(judge.Node != nil)
@@ -102,7 +102,7 @@ func (g *groups) listedGroups(req *adminpb.ListGroupsRequest, judge lags.Judge, 
 func listedGroup(in *inspect.Inspector, l *inspect.Listed) *adminpb.ListedGroup {
 	return &adminpb.ListedGroup{
 		Group: validText(l.ID), State: l.State, Type: l.Type, ProtocolType: validText(l.ProtocolType), Members: int32(l.Members),
-		Owner: ownerName(in, l.IsAtBroker), MovingTo: l.MovingTo, Bypass: l.Bypass, MirrorProblem: validText(l.MirrorProblem),
+		Owner: ownerName(l.IsAtBroker), MovingTo: l.MovingTo, Bypass: l.Bypass, MirrorProblem: validText(l.MirrorProblem),
 	}
 }
 

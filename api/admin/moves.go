@@ -26,7 +26,7 @@ import (
 
 type moves struct {
 	adminpb.UnimplementedMovesServer
-	node        func() *coordinator.Node // nil: the calls are not implemented
+	node        func() *coordinator.Node
 	log         zerolog.Logger
 	draining    <-chan struct{}
 	watchesOnly bool
@@ -49,8 +49,6 @@ func (m *moves) ApplyMoves(req *adminpb.MovesRequest, stream moveStream) error {
 func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) error {
 	kind := audit.Move{IsTxn: len(req.GetTransactionalIds()) > 0, ToBroker: req.GetTo() == OwnerBroker}
 	switch {
-	case m.node == nil:
-		return m.UnimplementedMovesServer.PlanMoves(req, stream)
 	case m.watchesOnly:
 		return errWatchesOnly
 	case !kind.ToBroker && req.GetTo() != OwnerKcoord:
@@ -165,9 +163,6 @@ func moveStatus(err error) error {
 
 // ResumeMirror lets kcoord copy a group's offsets to the broker again, after a client has bypassed kcoord and committed there.
 func (m *moves) ResumeMirror(ctx context.Context, req *adminpb.ResumeMirrorRequest) (*adminpb.ResumeMirrorResponse, error) {
-	if m.node == nil {
-		return m.UnimplementedMovesServer.ResumeMirror(ctx, req)
-	}
 	if err := m.node().CheckOwners(); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "nothing is mirrored: %v", err)
 	}

@@ -22,7 +22,7 @@ func TestOddAssignments(t *testing.T) {
 	}
 	w.joinWith("odd", topics...)
 	listed := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`))
-	if !strings.Contains(listed, `"lag":"3"`) || !strings.HasSuffix(listed, `"lag":"6"}]}`) {
+	if !strings.Contains(listed, `"lag":"3"`) || !strings.HasSuffix(listed, `"lag":"6","owner":"kcoord"}],"mirror_off":true}`) {
 		t.Errorf("the list is %s", listed)
 	}
 	described := w.call("Groups/DescribeGroups", `{"groups":["odd"],"offsets":true}`)
@@ -44,7 +44,7 @@ func TestForbiddenTopic(t *testing.T) {
 		"orders": {ID: w.cluster.TopicInfo("orders").TopicID, Partitions: 2, Replicas: [][]int32{{0}, {0}}},
 		"secret": {IsHidden: true},
 	})
-	if got := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`)); !strings.Contains(got, `"lag":"6"}],"ends_unknown":"secret: TOPIC_AUTHORIZATION_FAILED`) {
+	if got := withoutFindings(w.call("Groups/ListGroups", `{"lag":true}`)); !strings.Contains(got, `"lag":"6","owner":"kcoord"}],"ends_unknown":"secret: TOPIC_AUTHORIZATION_FAILED`) {
 		t.Errorf("the list is %s", got)
 	}
 }

@@ -20,7 +20,7 @@ func (ownsNoGroup) Group(_ group.Request, reply func(group.Response, error)) {
 }
 
 func TestListOffsetsNamesTheFieldBroker(t *testing.T) {
-	api := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: ownsNoGroup{}})))
+	api := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: ownsNoGroup{}, CurrentNode: always(openNode(t))})))
 	_, err := api.ListOffsets(t.Context(), &adminpb.ListOffsetsRequest{Group: "g"})
 	if status.Code(err) != codes.NotFound || !strings.Contains(err.Error(), `set "broker": true`) {
 		t.Error(err)

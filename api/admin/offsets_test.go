@@ -355,7 +355,7 @@ func TestDeleteOffsetsOfUnreadTopics(t *testing.T) {
 
 func TestCheckWarnsOfConsumerWithoutMembership(t *testing.T) {
 	w := newHarness(t)
-	offsets := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: w.node, Broker: w.apiBroker})))
+	offsets := adminpb.NewOffsetsClient(dial(t, New(Options{Coordinator: w.node, CurrentNode: always(w.node), Broker: w.apiBroker})))
 	plan := func(from, to int64) *adminpb.OffsetsPlan {
 		return &adminpb.OffsetsPlan{Group: "g", Changes: []*adminpb.OffsetChange{{Topic: "orders", Current: &from, New: &to}}}
 	}

@@ -13,14 +13,10 @@ func AtBroker(id string, isTxn bool) string {
 	return inspect.AtBrokerError{ID: id, IsTxn: isTxn}.Error()
 }
 
-// ownerName returns the API's name for the owner of a group or transactional id. It returns "" if this server never leaves any to
-// the broker.
-func ownerName(in *inspect.Inspector, isAtBroker bool) string {
-	switch {
-	case isAtBroker:
+// ownerName returns the API's name for the owner of a group or transactional id.
+func ownerName(isAtBroker bool) string {
+	if isAtBroker {
 		return OwnerBroker
-	case in.HasOwners:
-		return OwnerKcoord
 	}
-	return ""
+	return OwnerKcoord
 }

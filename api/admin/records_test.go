@@ -31,7 +31,7 @@ func commitThousands(t *testing.T, node *coordinator.Node, thousands int32) {
 func TestRecordsComeInPages(t *testing.T) {
 	node := openNode(t)
 	commitThousands(t, node, 100)
-	c := adminpb.NewRecordsClient(dial(t, New(Options{Coordinator: node})))
+	c := adminpb.NewRecordsClient(dial(t, New(Options{Coordinator: node, CurrentNode: always(node)})))
 	stream, err := c.ListRecords(t.Context(), &adminpb.ListRecordsRequest{Group: new("large")})
 	count := 0
 	for err == nil {

@@ -70,7 +70,7 @@ type Options struct {
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
 	Backups     Backups
-	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. nil: kcoord owns everything.
+	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. It returns nil until a node is open.
 	CurrentNode func() *coordinator.Node
 	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
 	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. nil: the broker is embedded.
@@ -91,15 +91,6 @@ type Options struct {
 	Status func(context.Context) (*adminpb.DescribeStatusResponse, error)
 }
 
-// node returns the Node behind Coordinator, or nil if there is none.
-func (o Options) node() *coordinator.Node {
-	if o.CurrentNode != nil {
-		return o.CurrentNode()
-	}
-	n, _ := o.Coordinator.(*coordinator.Node)
-	return n
-}
-
 // New returns a server that reports itself as healthy until Drain is called.
 func New(o Options) *Server {
 	options := []grpc.ServerOption{
@@ -113,11 +104,11 @@ func New(o Options) *Server {
 		inProcess: &inprocess.Conn{}, reader: &inprocess.Conn{}, health: health.NewServer(), draining: running.Done(), drain: &drain, extras: &sync.WaitGroup{},
 	}
 	broker := cmp.Or(o.Broker, &Broker{})
-	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.node, HasOwners: o.CurrentNode != nil}
+	inspector := &inspect.Inspector{Coordinator: o.Coordinator, Node: o.CurrentNode}
 	groupLags := &lags.Service{Inspector: inspector, Logs: broker.logs, Cache: cmp.Or(o.Lag, &lag.Cache{SkipAges: broker.SkipAges})}
 	if broker.logs != nil {
 		tracker := broker.logs.Accidents
-		tracker.Log, tracker.Node, inspector.CheckCommits = o.Log, o.node, tracker.CheckCommits
+		tracker.Log, tracker.Node, inspector.CheckCommits = o.Log, o.CurrentNode, tracker.CheckCommits
 		tracker.Rules = groupLags.Cache.Rules
 		if o.Metrics != nil {
 			o.Metrics.MustRegister(tracker.Counter)
@@ -136,7 +127,7 @@ func New(o Options) *Server {
 	events := &feed.Feed{Brokers: broker.info}
 	watching := make(chan struct{}, maxWatching)
 	saving := make(chan struct{}, maxSaving)
-	recordService := &records{node: o.node, watchesOnly: o.Node.GetWatchesOnly(), draining: s.draining, listing: make(chan struct{}, maxListing)}
+	recordService := &records{node: o.CurrentNode, watchesOnly: o.Node.GetWatchesOnly(), draining: s.draining, listing: make(chan struct{}, maxListing)}
 	refusals := o.Log.Sample(&zerolog.BurstSampler{Burst: 10, Period: time.Minute})
 	for _, g := range []guard{
 		{Server: s.Server, inProcess: s.inProcess, authenticate: o.Access.authenticate},
@@ -154,14 +145,14 @@ func New(o Options) *Server {
 		adminpb.RegisterLagsServer(g, &lagService{lags: groupLags})
 		adminpb.RegisterMovesServer(g, &moves{node: o.CurrentNode, log: o.Log, draining: s.draining, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterVersionsServer(g, &versions{
-			versions: o.Versions, node: o.node, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, refusedDowngrade: o.RefusedDowngrade,
+			versions: o.Versions, node: o.CurrentNode, clusterVersion: o.ClusterVersion, featureNeeds: o.FeatureNeeds, refusedDowngrade: o.RefusedDowngrade,
 			draining: s.draining, watchesOnly: o.Node.GetWatchesOnly(),
 		})
 		adminpb.RegisterClientsServer(g, &kafkaClients{listener: o.Listener})
 		adminpb.RegisterSettingsServer(g, &settings{reload: o.Reload, log: o.Log})
 		adminpb.RegisterQuorumServer(g, &quorumService{replica: o.Quorum, brokerOf: o.BrokerOf, log: o.Log})
 		adminpb.RegisterBackupsServer(g, &backups{source: o.Backups, coordinator: o.Coordinator, log: o.Log, draining: s.draining, saving: saving})
-		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.node, watchesOnly: o.Node.GetWatchesOnly()})
+		adminpb.RegisterMemberChecksServer(g, &memberChecks{node: o.CurrentNode, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterCuresServer(g, &cures{planner: planner, logs: broker.logs, log: o.Log, watchesOnly: o.Node.GetWatchesOnly()})
 		adminpb.RegisterRecordsServer(g, recordService)
 		adminpb.RegisterNodeServer(g, &node{description: o.Node, condition: o.Condition, replicas: o.Replicas})

@@ -49,7 +49,7 @@ func (failingCoordinator) CommitInTxn(_ coordinator.TxnCommit, reply func(group.
 func (failingCoordinator) Watch(string) (<-chan struct{}, func()) { return nil, func() {} }
 
 func TestErrorsAreRetriable(t *testing.T) {
-	api := adminpb.NewGroupsClient(dial(t, New(Options{Coordinator: failingCoordinator{}})))
+	api := adminpb.NewGroupsClient(dial(t, New(Options{Coordinator: failingCoordinator{}, CurrentNode: always(openNode(t))})))
 	_, err := api.ListGroups(t.Context(), &adminpb.ListGroupsRequest{})
 	if status.Code(err) != codes.Unavailable {
 		t.Errorf("a shard that loads: %v", err)

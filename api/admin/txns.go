@@ -98,7 +98,7 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 }
 
 func (t *transactions) listedTxns(listed []inspect.ListedTxn, isAtBroker bool) (all []*adminpb.ListedTransaction) {
-	moving, owner := t.inspector.Moving(entity.Txn), ownerName(t.inspector, isAtBroker)
+	moving, owner := t.inspector.Moving(entity.Txn), ownerName(isAtBroker)
 	for _, l := range listed {
 		all = append(all, &adminpb.ListedTransaction{
 			TransactionalId: validText(l.TransactionalID), State: l.TransactionState, ProducerId: l.ProducerID, Owner: owner, MovingTo: moving[l.TransactionalID],

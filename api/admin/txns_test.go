@@ -82,12 +82,12 @@ func TestTransactionsAreShown(t *testing.T) {
 	w.call("Transactions/SendOffsetsToTransaction", `{"transactional_id":"pay-1","producer_id":1000,"producer_epoch":0,"group":{"group":"g","generation":1,"member_id":"`+
 		member+`"},"offsets":[{"topic":"orders","offset":3}]}`)
 	for filter, want := range map[string]string{
-		``:                       `{"transactions":[{"transactional_id":"pay-1","state":"Ongoing","producer_id":"1000"},{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER"}]}`,
-		`"states":["empty"]`:     `{"transactions":[{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER"}]}`,
-		`"producer_ids":[1000]`:  `{"transactions":[{"transactional_id":"pay-1","state":"Ongoing","producer_id":"1000"}]}`,
-		`"pattern":".*-2"`:       `{"transactions":[{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER"}]}`,
+		``:                       `{"transactions":[{"transactional_id":"pay-1","state":"Ongoing","producer_id":"1000","owner":"kcoord"},{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER","owner":"kcoord"}]}`,
+		`"states":["empty"]`:     `{"transactions":[{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER","owner":"kcoord"}]}`,
+		`"producer_ids":[1000]`:  `{"transactions":[{"transactional_id":"pay-1","state":"Ongoing","producer_id":"1000","owner":"kcoord"}]}`,
+		`"pattern":".*-2"`:       `{"transactions":[{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER","owner":"kcoord"}]}`,
 		`"pattern":"pay"`:        `{}`,
-		`"longer_than_ms":99999`: `{"transactions":[{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER"}]}`,
+		`"longer_than_ms":99999`: `{"transactions":[{"transactional_id":"pay-2","state":"Empty","producer_id":"OTHER","owner":"kcoord"}]}`,
 	} {
 		want = strings.ReplaceAll(want, "OTHER", strconv.FormatInt(int64(other), 10))
 		if got := w.call("Transactions/ListTransactions", `{`+filter+`}`); got != want {

@@ -66,7 +66,9 @@ func newKcoord(t testingT) *kcoord {
 	broker, err := admin.NewBroker(up.ClientOptions()...)
 	must(t, err)
 	t.Cleanup(broker.Close)
-	server := admin.New(admin.Options{Coordinator: node, Broker: broker, Node: &adminpb.DescribeNodeResponse{}})
+	server := admin.New(admin.Options{
+		Coordinator: node, CurrentNode: func() *coordinator.Node { return node }, Broker: broker, Node: &adminpb.DescribeNodeResponse{},
+	})
 	api, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	go func() { _ = server.Serve(api) }() // ends with Stop

@@ -41,7 +41,7 @@ func describeMetrics(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	defer broker.Close()
-	admin.New(admin.Options{Broker: broker, Metrics: all}).Drain(t.Context())
+	admin.New(admin.Options{Broker: broker, Metrics: all, CurrentNode: new(nodes).latest.Load}).Drain(t.Context())
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
 	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), watchMetrics(nil), featureMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{}, layoutMetrics{}, attentionMetrics{})

@@ -200,7 +200,7 @@ func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]k
 // The argument ids has the producers of kcoord's own ids.
 func (f *Finder) removeHidden(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string) {
 	isForeign := func(o topicinfo.OpenTxn) bool { return ids[o.Producer] == "" }
-	if !f.Inspector.HasOwners || f.Inspector.Node().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {
+	if f.Inspector.Node().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {
 		return nil
 	}
 	b := f.Inspector.Node().Cluster()

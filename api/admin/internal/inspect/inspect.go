@@ -32,15 +32,13 @@ type Inspector struct {
 	CheckCommits func(context.Context, *coordinator.Node)
 
 	Coordinator Coordinator
-	// Node returns the Node behind Coordinator. Without HasOwners, it may return nil.
+	// Node returns the Node behind Coordinator. It returns nil until a node is open.
 	Node func() *coordinator.Node
-	// HasOwners is false if kcoord coordinates all groups and transactional ids, and the broker none. Lists then show no owner.
-	HasOwners bool
 }
 
 // Of returns an Inspector for one Node.
 func Of(n *coordinator.Node) *Inspector {
-	return &Inspector{Coordinator: n, Node: func() *coordinator.Node { return n }, HasOwners: true}
+	return &Inspector{Coordinator: n, Node: func() *coordinator.Node { return n }}
 }
 
 // Await sends a request to the coordinator and waits for the response.

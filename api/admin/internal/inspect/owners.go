@@ -79,7 +79,7 @@ func nameOwnerError(err error, req interface{ Entity() (string, bool) }, isTxn b
 // Brokers returns the client for the brokers' own coordinators. It returns nil if the brokers cannot own groups or transactional
 // ids.
 func (in *Inspector) Brokers() cluster.Brokers {
-	if !in.HasOwners || in.Node().CheckOwners() != nil {
+	if in.Node().CheckOwners() != nil {
 		return nil
 	}
 	b := in.Node().Cluster()
@@ -92,9 +92,6 @@ func (in *Inspector) Brokers() cluster.Brokers {
 // Moving maps each group or transactional id whose owner is being changed to its new owner.
 func (in *Inspector) Moving(kind entity.Kind) map[string]string {
 	targets := map[string]string{}
-	if !in.HasOwners {
-		return targets
-	}
 	for _, m := range in.Node().Moves() {
 		if m.Kind == kind {
 			targets[m.ID] = m.To.String()
@@ -134,8 +131,5 @@ func keepBrokers[T any](ctx context.Context, in *Inspector, kind entity.Kind, li
 
 // AwaitMirror copies a changed group to the broker.
 func (in *Inspector) AwaitMirror(ctx context.Context, id string) error {
-	if !in.HasOwners {
-		return nil
-	}
 	return in.Node().AwaitMirror(ctx, id)
 }

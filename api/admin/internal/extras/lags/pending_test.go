@@ -8,10 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/model/entity"
+	"github.com/kcoord/kcoord/storage/memlog"
 )
 
 func TestPendingOffsetsOfPolledGroups(t *testing.T) {
@@ -22,7 +25,14 @@ func TestPendingOffsetsOfPolledGroups(t *testing.T) {
 		b.Groups[g.id] = clustertest.Group{Type: cluster.ClassicGroup, HasPending: g == blocked}
 		b.Offsets[g.id] = clustertest.OffsetsOf(cluster.Offset{Topic: "t", Offset: 5})
 	}
-	blockerFinder{inspector: &inspect.Inspector{}}.pollPending(t.Context(), cluster.New(b), groups)
+	log := memlog.New(coordinator.Index)
+	defer log.Close()
+	node, err := coordinator.Open(coordinator.Options{Backend: log, Shards: 1, Group: group.Config{Retention: time.Hour, RetentionCheckInterval: time.Hour}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	blockerFinder{inspector: inspect.Of(node)}.pollPending(t.Context(), cluster.New(b), groups)
 	if !slices.Equal(blocked.pending, []entity.Pending{{Partition: p, ProducerID: -1}}) || free.pending != nil {
 		t.Error(blocked, free)
 	}
