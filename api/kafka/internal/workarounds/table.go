@@ -70,7 +70,7 @@ var Table = []Row{
 	},
 	{
 		Name:    ListStandbys,
-		Library: "Java before 4.0, aiokafka 0.14, kafka-python",
+		Library: "Java before 4.0, aiokafka 0.15, kafka-python",
 		Fault:   "They never return to their bootstrap servers, so they lose the cluster with the only gateway that they know.",
 		Action:  "List all gateways in Metadata, even while these disagree on the brokers' addresses.",
 		Test:    "api/kafka TestWorkarounds",
