@@ -163,9 +163,9 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.restoreHabits(e)
 }
 
-// KeepLoaded marks a group that was just loaded as used, because a request for it is expected soon. It must not be called during
-// a step.
-func (m *Machine) KeepLoaded(id string) { m.used(m.dir.Find(id)) }
+// KeepLoaded keeps a group that was just loaded, because a request for it is expected soon. The group counts as last used before
+// the given time. KeepLoaded must not be called during a step.
+func (m *Machine) KeepLoaded(id string, before time.Time) { m.dir.Expected(m.dir.Find(id), before) }
 
 // idle reports whether the group may be evicted.
 func (e *entry) idle() bool {

@@ -28,7 +28,7 @@ const (
 // they have only one record and no offset samples.
 type groupMachine interface {
 	SamplesPrefix(id string) []byte
-	KeepLoaded(id string)
+	KeepLoaded(id string, before time.Time)
 }
 
 // pages lists the entities that were stored when the shard opened, except those with pending records. An entity that gets pending
@@ -92,7 +92,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
 		s.o.Memory.misses.Add(1)
 		s.endLoad(entity, found[i])
 		if m, isOpen := s.m.(groupMachine); isOpen {
-			m.KeepLoaded(entity)
+			m.KeepLoaded(entity, r.since) // pages are read only while this time is before the shard's start
 		}
 	}
 }

@@ -11,6 +11,14 @@ import (
 // Load implements storage.Log.
 func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) error) error {
 	l.b.mu.Lock()
+	onLoad := l.b.faults.load
+	l.b.mu.Unlock()
+	return l.read(entity, onLoad, visit)
+}
+
+// read visits the records of an entity. The function onLoad may be nil; see Backend.OnLoad.
+func (l *Log) read(entity []byte, onLoad func(string, int) error, visit func(storage.Offset, storage.Record) error) error {
+	l.b.mu.Lock()
 	if err := l.usable("load from"); err != nil {
 		l.b.mu.Unlock()
 		return err
@@ -28,7 +36,6 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 		e, class := l.b.index(l.shard.id, key)
 		return class != storage.Orphan && bytes.Equal(e, entity)
 	})
-	onLoad := l.b.faults.load
 	l.b.mu.Unlock()
 	read := 0
 	check := func() error {
@@ -66,11 +73,11 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	})
 }
 
-// ScanEntities implements storage.Log. It calls Load for each entity, so Backend.OnLoad applies.
+// ScanEntities implements storage.Log. A scan is no Load, so Backend.OnLoad does not apply.
 func (l *Log) ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) bool) error {
 	for i, entity := range entities {
 		wantsMore := true
-		err := l.Load([]byte(entity), func(at storage.Offset, r storage.Record) error {
+		err := l.read([]byte(entity), nil, func(at storage.Offset, r storage.Record) error {
 			if wantsMore && r.Txn.Kind != storage.Pending {
 				wantsMore = visit(i, at, r)
 			}

@@ -147,6 +147,21 @@ func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
 	}
 }
 
+// Expected keeps an entity that was just loaded, because a request for it is likely. The entity counts as last used before a
+// time and before all others, so that it cannot evict an entity that a request has used.
+func (d *Directory[E]) Expected(e E, before time.Time) {
+	u := usageOf(e)
+	if u.list != &d.unused || !e.Base().Stored {
+		return
+	}
+	if first := d.stored.first; first != nil && first.used.Before(before) {
+		before = first.used
+	}
+	u.used = before.Add(-1)
+	u.unlink()
+	d.stored.pushFront(u)
+}
+
 // Changed must be called after a record may have changed Stored, or whether the entity is idle. Other records do not
 // count as a use, because background work writes them, too.
 func (d *Directory[E]) Changed(e E, now time.Time, idle bool) {

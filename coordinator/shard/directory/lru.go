@@ -37,6 +37,20 @@ func (l *lru) push(u *usage) {
 	l.size += u.size
 }
 
+// pushFront makes u the least recently used entity.
+//
+// REQUIRES: u is in no list.
+func (l *lru) pushFront(u *usage) {
+	u.list, u.next = l, l.first
+	if l.first == nil {
+		l.last = u
+	} else {
+		l.first.prev = u
+	}
+	l.first = u
+	l.size += u.size
+}
+
 // unlink removes u from its list, if it is in one.
 func (u *usage) unlink() {
 	l := u.list
