@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -146,13 +147,25 @@ func (s Settings) pkcs12Trusted(data string) ([]*x509.Certificate, error) {
 // loadJKS reads a JKS store. Its password protects only a checksum, which Java also ignores if no password is set.
 func (s Settings) loadJKS(data, password, setting string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	switch err := store.Load(strings.NewReader(data), []byte(password)); {
-	case err != nil && err.Error() != "got invalid digest": // the library has no value for this error
-		return store, fmt.Errorf("%w: create the store again", err)
-	case err != nil && password != "":
-		return store, s.errorf("the password is wrong: check $%s", setting)
+	if password == "" {
+		data = withEmptyPassword(data)
 	}
-	return store, nil
+	switch err := store.Load(strings.NewReader(data), []byte(password)); {
+	case err == nil:
+		return store, nil
+	case err.Error() == "got invalid digest" && password != "": // the library has no value for this error
+		return store, s.errorf("the password is wrong: check $%s", setting)
+	default:
+		return store, fmt.Errorf("%w: create the store again", err)
+	}
+}
+
+// withEmptyPassword replaces the checksum at the end of a JKS store, because the library always checks it.
+func withEmptyPassword(data string) string {
+	const salt = "Mighty Aphrodite" // part of the format
+	entries := data[:max(len(data)-sha1.Size, 0)]
+	sum := sha1.Sum([]byte(salt + entries))
+	return entries + string(sum[:])
 }
 
 func (s Settings) jksKey(data string) (any, []*x509.Certificate, error) {
