@@ -154,7 +154,8 @@ func newHTTP(mux *http.ServeMux) *http.Server {
 	return &http.Server{
 		Handler:        http.MaxBytesHandler(catchPanics(mux), 64<<10),
 		MaxHeaderBytes: 32 << 10,
-		ReadTimeout:    10 * time.Second, // for the whole request including its headers
+		// This covers the whole request. net/http can take another 500 ms to close the connection.
+		ReadTimeout: 9500 * time.Millisecond,
 		// net/http/pprof extends this by the requested duration of a profile.
 		WriteTimeout: 30 * time.Second,
 		IdleTimeout:  time.Minute,
