@@ -1,10 +1,10 @@
 package classic
 
 import (
-	"encoding/hex"
 	"fmt"
 	"io"
 	"time"
+	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -244,13 +244,12 @@ func (g *Group) replyToJoin(s *Step, mb *member, resp *kmsg.JoinGroupResponse) {
 
 // newMemberID returns a random id that starts with the id of the client or instance, as in Kafka.
 func newMemberID(s *Step, prefix string) string {
-	var u [16]byte
+	var u uuid.UUID
 	if _, err := io.ReadFull(s.Rand, u[:]); err != nil {
 		panic(fmt.Sprintf("no randomness for member ids: %v", err))
 	}
 	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
-	h := hex.EncodeToString(u[:])
-	return prefix + "-" + h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+	return prefix + "-" + u.String()
 }
 
 // maxMetadataBatches limits the total size of the metadata for all protocols of a member. The record contains the metadata
