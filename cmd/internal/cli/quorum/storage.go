@@ -17,7 +17,7 @@ import (
 type StorageCommand struct {
 	Format     storageFormatCommand `cmd:"" help:"Prepare a data folder for a node of a quorum. A kcoord that runs alone does not need this."`
 	Info       storageInfoCommand   `cmd:"" help:"Show the ids of a data folder. They belong to kcoord's quorum, not to Kafka's cluster."`
-	RandomUUID randomUUIDCommand    `cmd:"" name:"random-uuid" help:"Print a new cluster id or directory id."`
+	RandomUUID randomUUIDCommand    `cmd:"" name:"random-uuid" help:"Print a new cluster id, or a directory id for a quorum node's data folder."`
 }
 
 type storageFormatCommand struct {
