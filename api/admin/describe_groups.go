@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/extras/lags"
@@ -196,7 +195,7 @@ func rebalance(r group.Rebalance) *adminpb.Rebalance {
 		Cause: string(r.Cause), MemberId: r.Member, ClientHost: r.Host, Reason: r.Reason, BeganMs: r.Began.UnixMilli(), LateMembers: int32(r.Late),
 	}
 	if !r.Running() {
-		out.DurationMs = proto.Int64(r.Ended.Sub(r.Began).Milliseconds())
+		out.DurationMs = new(r.Ended.Sub(r.Began).Milliseconds())
 	}
 	return out
 }

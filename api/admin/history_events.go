@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
@@ -102,7 +101,7 @@ func groupEvent(e history.Event) *adminpb.GroupEvent {
 		out.Rebalance = &adminpb.PastRebalance{
 			Rebalance: &adminpb.Rebalance{
 				Cause: validText(r.Cause), MemberId: validText(e.By.MemberID), ClientHost: validText(e.By.Host), Reason: validText(r.Reason), LateMembers: int32(r.Late),
-				BeganMs: e.At.UnixMilli() - r.Duration.Milliseconds(), DurationMs: proto.Int64(r.Duration.Milliseconds()),
+				BeganMs: e.At.UnixMilli() - r.Duration.Milliseconds(), DurationMs: new(r.Duration.Milliseconds()),
 			},
 			Generation: r.Generation, Members: int32(r.MemberCount), Interrupted: r.IsInterrupted, Joined: validTexts(r.Joined), Left: validTexts(r.Left),
 			LeftBecause: map[string]string{},

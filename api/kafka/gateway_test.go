@@ -372,7 +372,7 @@ func TestGatewayPorts(t *testing.T) {
 		}
 	}
 	req := apiVersionsRequest()
-	req.ClusterID, req.NodeID = kmsg.StringPtr("fake"), 2
+	req.ClusterID, req.NodeID = new("fake"), 2
 	for id, want := range map[int32]int16{1: 129, 2: 0, 3: 129, -1: 0} {
 		if got := do[*kmsg.ApiVersionsResponse](c.client(id), 5, req).ErrorCode; got != want {
 			t.Errorf("a client that means broker 2 gets %d at the port of %d", got, id)

@@ -159,7 +159,7 @@ func replyOK(req group.Request) (group.Response, error, bool) {
 		for _, t := range r.Topics {
 			rt := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic}
 			for _, p := range t.Partitions {
-				rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p, Offset: 7, LeaderEpoch: 3, Metadata: kmsg.StringPtr("m")})
+				rt.Partitions = append(rt.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p, Offset: 7, LeaderEpoch: 3, Metadata: new("m")})
 			}
 			out.Topics = append(out.Topics, rt)
 		}

@@ -159,13 +159,11 @@ func (s *Server) serveBroker(listener *Listener, socket *proxy.Port) {
 		p.l.Close()
 		return
 	}
-	s.running.Add(1)
-	go func() {
-		defer s.running.Done()
+	s.running.Go(func() {
 		if err := s.serve(p); !errors.Is(err, ErrClosed) {
 			s.o.Log.Error().Err(err).Int32("node", p.node).Msg("a broker's port failed: restart kcoord to open it again")
 		}
-	}()
+	})
 }
 
 // Serve accepts the connections of a listener until its socket l fails or the server is shut down.

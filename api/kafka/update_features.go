@@ -308,8 +308,7 @@ func updateFeaturesResponse(k *call.Call, resp group.Response, err error) kmsg.R
 
 // errorText returns an error on one line. Several errors are separated by semicolons.
 func errorText(err error) string {
-	var all *multierror.Error
-	if errors.As(err, &all) {
+	if all, ok := errors.AsType[*multierror.Error](err); ok {
 		var texts []string
 		for _, e := range all.Errors {
 			texts = append(texts, e.Error())

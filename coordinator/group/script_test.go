@@ -115,7 +115,7 @@ func (s *script) join() {
 	r.MemberID = s.h.id(s.Str("m", ""))
 	r.SessionTimeoutMillis = int32(s.Duration("session", 30*time.Second).Milliseconds())
 	r.RebalanceTimeoutMillis = int32(s.Duration("rebalance", 30*time.Second).Milliseconds())
-	for _, p := range strings.Split(s.Str("protocols", "range"), ",") {
+	for p := range strings.SplitSeq(s.Str("protocols", "range"), ",") {
 		name, metadata, is := strings.Cut(p, ":")
 		if !is {
 			metadata = name
@@ -224,7 +224,7 @@ func (s *script) heartbeat() {
 func (s *script) leave() {
 	r := kmsg.NewPtrLeaveGroupRequest()
 	r.Group = s.group()
-	for _, m := range strings.Split(s.Str("m", ""), ",") {
+	for m := range strings.SplitSeq(s.Str("m", ""), ",") {
 		id, inst, is := strings.Cut(m, "/")
 		lm := kmsg.LeaveGroupRequestMember{MemberID: s.h.id(id), Reason: s.StrPtr("reason")}
 		if is {

@@ -86,7 +86,7 @@ func (t *toy) Handle(now time.Time, in machine.Input[ask], o *out) {
 	box := in.Req.box
 	switch in.Req.op {
 	case "put":
-		for _, kv := range strings.Split(in.Req.args, ",") {
+		for kv := range strings.SplitSeq(in.Req.args, ",") {
 			k, v, _ := strings.Cut(kv, "=")
 			t.put(box, k, v, o)
 		}

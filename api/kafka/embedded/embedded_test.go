@@ -71,7 +71,7 @@ func TestNoAutoCreation(t *testing.T) {
 	defer cl.Close()
 	req := kmsg.NewPtrMetadataRequest()
 	rt := kmsg.NewMetadataRequestTopic()
-	rt.Topic = kmsg.StringPtr("none")
+	rt.Topic = new("none")
 	req.Topics, req.AllowAutoTopicCreation = append(req.Topics, rt), true
 	resp, err := req.RequestWith(context.Background(), cl)
 	if err != nil || resp.Topics[0].ErrorCode != 3 {

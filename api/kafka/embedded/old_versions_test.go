@@ -24,7 +24,7 @@ func TestOldMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	for _, topics := range [][]kmsg.MetadataRequestTopic{{{Topic: kmsg.StringPtr("made")}}, {}} {
+	for _, topics := range [][]kmsg.MetadataRequestTopic{{{Topic: new("made")}}, {}} {
 		req := kmsg.MetadataRequest{Topics: topics}
 		resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0])
 		if err != nil || resp.Version != 0 || len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != 0 {

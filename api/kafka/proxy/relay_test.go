@@ -115,7 +115,7 @@ func (d dice) metadata(r, want *kmsg.MetadataResponse) {
 	r.ThrottleMillis, r.ClusterID, r.ControllerID = d.Int32(), d.strp(), d.Int32N(9)-1
 	for range d.IntN(3) {
 		t := kmsg.NewMetadataResponseTopic()
-		t.Topic = kmsg.StringPtr(d.str())
+		t.Topic = new(d.str())
 		for range d.IntN(4) {
 			p := kmsg.NewMetadataResponseTopicPartition()
 			p.Leader, p.Replicas = d.Int32N(9), []int32{1, 2}

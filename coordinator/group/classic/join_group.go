@@ -201,7 +201,7 @@ func (g *Group) update(tok machine.Token, mb *member, ps []protocol, r Join) {
 func (g *Group) RefuseRejoin() *kmsg.JoinGroupResponse {
 	resp := JoinError(unknownServerError, "")
 	resp.Generation, resp.LeaderID = g.generation, g.leaderID()
-	resp.Protocol, resp.ProtocolType = g.protocol, kmsg.StringPtr(g.protocolType)
+	resp.Protocol, resp.ProtocolType = g.protocol, new(g.protocolType)
 	return resp
 }
 

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -210,9 +211,7 @@ func joinAny(later []*change, e *change) bool {
 		if !c.includes(e) {
 			continue
 		}
-		for p, m := range e.moves {
-			c.moves[p] = m
-		}
+		maps.Copy(c.moves, e.moves)
 		c.times, c.ids, c.IsDismissed = append(c.times, e.At), append(c.ids, e.ID()), c.IsDismissed && e.IsDismissed
 		c.Standing, c.Starts = min(c.Standing, e.Standing), slices.Concat(c.Starts, e.Starts)
 		if e.Doubt < c.Doubt {

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"fmt"
+	"maps"
 	"sync"
 )
 
@@ -48,9 +49,7 @@ func (l *ledger) ackedOffsets() map[int32]int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := make(map[int32]int64, len(l.acked))
-	for p, o := range l.acked {
-		c[p] = o
-	}
+	maps.Copy(c, l.acked)
 	return c
 }
 

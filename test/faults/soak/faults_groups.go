@@ -88,7 +88,7 @@ func sameInstance(ctx context.Context, b *badRun, _ int) error {
 		members = resp.Members
 	}
 	req := rawclient.SyncRequest("twins", resp.MemberID, resp.Generation, members)
-	req.InstanceID = kmsg.StringPtr("one")
+	req.InstanceID = new("one")
 	_, err = rawclient.Do(w, req, kmsg.NewPtrSyncGroupResponse())
 	return err
 }

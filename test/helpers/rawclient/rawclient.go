@@ -109,7 +109,7 @@ func JoinRequest(group, member string, session time.Duration) *kmsg.JoinGroupReq
 func SyncRequest(group, member string, generation int32, members []kmsg.JoinGroupResponseMember) *kmsg.SyncGroupRequest {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = syncVersion, group, member, generation
-	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	req.ProtocolType, req.Protocol = new("consumer"), new("range")
 	for _, m := range members {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = m.MemberID, []byte{0, 0, 0, 0, 0, 0, 0, 0, 0, 0}

@@ -118,7 +118,7 @@ func describedGroupResponse(version int16, id string, p call.Part, include bool)
 		if version < 6 {
 			g.ErrorCode, g.ErrorMessage = 0, nil
 		} else if g.ErrorMessage == nil {
-			g.ErrorMessage = kmsg.StringPtr("Group " + id + " not found.")
+			g.ErrorMessage = new("Group " + id + " not found.")
 		}
 	}
 	g.AuthorizedOperations = notRequested

@@ -41,7 +41,7 @@ func joinGroupResponse(k *call.Call, resp group.Response, err error) kmsg.Respon
 	}
 	switch {
 	case k.Version < 7 && out.Protocol == nil:
-		out.Protocol = kmsg.StringPtr("")
+		out.Protocol = new("")
 	case k.Version >= 7 && out.Protocol != nil && *out.Protocol == "":
 		out.Protocol = nil
 	}

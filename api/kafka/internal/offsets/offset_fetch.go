@@ -178,7 +178,7 @@ func (k *offsetCall) groupResponse(i int, p call.Part) kmsg.OffsetFetchResponseG
 // emptyPartition returns a partition without an offset.
 func emptyPartition(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = partition, -1, -1, kmsg.StringPtr(""), code
+	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata, p.ErrorCode = partition, -1, -1, new(""), code
 	return p
 }
 

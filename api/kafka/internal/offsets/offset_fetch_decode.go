@@ -89,7 +89,7 @@ func (k *offsetCall) decodeFetchGroup(d *wire.Decoder) {
 	g.Group = recent.Group
 	if k.Version >= 9 {
 		if member := d.NullableString(); member != nil {
-			g.MemberID = kmsg.StringPtr(string(member))
+			g.MemberID = new(string(member))
 		}
 		g.MemberEpoch = d.Int32()
 	}

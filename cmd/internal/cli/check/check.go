@@ -133,8 +133,7 @@ func ShortError(err error) string {
 	if login, ok := errors.AsType[*upstream.LoginError](err); ok {
 		return login.Error()
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -68,8 +68,7 @@ func existingParent(folder string) (at string, itself bool) {
 func syncTimes(folder string) (times []time.Duration, err error) {
 	f, err := os.CreateTemp(folder, ".kcoord-check-")
 	if err != nil {
-		var pe *os.PathError
-		if errors.As(err, &pe) {
+		if pe, ok := errors.AsType[*os.PathError](err); ok {
 			err = pe.Err
 		}
 		return nil, err

@@ -34,7 +34,7 @@ func TestGroupChanges(t *testing.T) {
 	rebalance := func(cause, member string, began, took int64) *adminpb.Rebalance {
 		r := &adminpb.Rebalance{Cause: cause, MemberId: member, ClientHost: "/10.0.0.7", BeganMs: began}
 		if took >= 0 {
-			r.DurationMs = proto.Int64(took)
+			r.DurationMs = new(took)
 		}
 		return r
 	}

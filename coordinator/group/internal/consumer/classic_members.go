@@ -62,7 +62,7 @@ func (g *Group) ClassicJoin(r *kmsg.JoinGroupRequest, client kind.Client, needsI
 	}
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.MemberID, resp.Generation = id, mb.epoch
-	resp.ProtocolType, resp.Protocol = kmsg.StringPtr(kind.ConsumerProtocol), kmsg.StringPtr(r.Protocols[0].Name)
+	resp.ProtocolType, resp.Protocol = kmsg.StringPtr(kind.ConsumerProtocol), new(r.Protocols[0].Name)
 	return resp
 }
 

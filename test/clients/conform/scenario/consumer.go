@@ -59,17 +59,17 @@ func init() {
 		bad("v1 without a member id", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.MemberID = "" })
 		bad("v0 without a member id, not joining", 0, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.MemberID, q.MemberEpoch = "", 1 })
 		bad("v0 without a member id, leaving", 0, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.MemberID, q.MemberEpoch = "", -1 })
-		bad("empty instance id", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.InstanceID = kmsg.StringPtr("") })
-		bad("empty rack", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.RackID = kmsg.StringPtr("") })
+		bad("empty instance id", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.InstanceID = new("") })
+		bad("empty rack", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.RackID = new("") })
 		bad("joining without a rebalance timeout", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.RebalanceTimeoutMillis = -1 })
 		bad("joining without a subscription", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.SubscribedTopicNames = nil })
 		bad("joining without owned partitions", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.Topics = nil })
 		bad("joining with partitions", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) {
 			q.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: t.id, Partitions: []int32{0}}}
 		})
-		bad("unknown assignor", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.ServerAssignor = kmsg.StringPtr("sticky") })
+		bad("unknown assignor", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.ServerAssignor = new("sticky") })
 		bad("unknown assignor, later", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) {
-			q.MemberEpoch, q.ServerAssignor = 3, kmsg.StringPtr("Range")
+			q.MemberEpoch, q.ServerAssignor = 3, new("Range")
 		})
 		bad("leaving for a while without an instance id", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.MemberEpoch = -2 })
 		bad("epoch -3", 1, func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.MemberEpoch = -3 })
@@ -174,8 +174,8 @@ func init() {
 			m1.c.fetchAsMember(v, g, &m1.id, 3, t, 0)
 			m1.c.fetchAsMember(v, g, &m1.id, 2, t, 0)
 			m1.c.fetchAsMember(v, g, &m1.id, 4, t, 0)
-			m1.c.fetchAsMember(v, g, kmsg.StringPtr("nobody"), 3, t, 0)
-			m1.c.fetchAsMember(v, g, kmsg.StringPtr(""), 3, t, 0)
+			m1.c.fetchAsMember(v, g, new("nobody"), 3, t, 0)
+			m1.c.fetchAsMember(v, g, new(""), 3, t, 0)
 			m1.c.fetchAsMember(v, g, nil, -1, t, 3)
 		}
 		m1.c.fetchAsMember(10, g, nil, -1, topicRef{id: [16]byte{1, 2, 3}}, 0)
@@ -192,7 +192,7 @@ func init() {
 		m1, m2 := r.newConsumer(g, "m1"), r.newConsumer(g, "m2")
 		m1.assignor, m1.instance = "range", "i1"
 		m1.join(t.name)
-		m1.heartbeat(func(req *kmsg.ConsumerGroupHeartbeatRequest) { req.RackID = kmsg.StringPtr("rack-1") })
+		m1.heartbeat(func(req *kmsg.ConsumerGroupHeartbeatRequest) { req.RackID = new("rack-1") })
 		c.describeConsumerGroups(0, g)
 		c.describeConsumerGroups(1, g)
 		r.awaitAssignmentInterval()

@@ -124,8 +124,8 @@ func init() {
 		for _, edit := range []func(*kmsg.SyncGroupRequest){
 			func(req *kmsg.SyncGroupRequest) { req.Generation++ },
 			func(req *kmsg.SyncGroupRequest) { req.MemberID = m.id },
-			func(req *kmsg.SyncGroupRequest) { req.InstanceID = kmsg.StringPtr("i9") },
-			func(req *kmsg.SyncGroupRequest) { req.Protocol = kmsg.StringPtr("other") },
+			func(req *kmsg.SyncGroupRequest) { req.InstanceID = new("i9") },
+			func(req *kmsg.SyncGroupRequest) { req.Protocol = new("other") },
 			func(req *kmsg.SyncGroupRequest) { req.Protocol, req.ProtocolType = nil, nil },
 		} {
 			req := k.syncRequest()

@@ -58,7 +58,7 @@ func awaitJoinAs(f *Future, label string) *kmsg.JoinGroupResponse {
 func (c *Conn) sync(version int16, group, member string, generation int32, assign map[string]string) *Future {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.MemberID, req.Generation = group, member, generation
-	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	req.ProtocolType, req.Protocol = new("consumer"), new("range")
 	for m, a := range assign {
 		addAssignment(req, m, a)
 	}

@@ -210,11 +210,11 @@ func init() {
 		r.Note("protocol type and name in v5")
 		for _, c := range [][2]*string{
 			{nil, nil},
-			{kmsg.StringPtr("connect"), kmsg.StringPtr("range")},
-			{kmsg.StringPtr("consumer"), kmsg.StringPtr("sticky")},
-			{kmsg.StringPtr("consumer"), nil},
-			{nil, kmsg.StringPtr("sticky")},
-			{kmsg.StringPtr(""), kmsg.StringPtr("")},
+			{new("connect"), new("range")},
+			{new("consumer"), new("sticky")},
+			{new("consumer"), nil},
+			{nil, new("sticky")},
+			{new(""), new("")},
 		} {
 			req := m2.syncRequest()
 			req.ProtocolType, req.Protocol = c[0], c[1]
@@ -231,10 +231,10 @@ func init() {
 		awaitSync(m3.c.Send(2, req))
 		req.InstanceID = nil
 		awaitSync(m3.c.Send(3, req))
-		req.InstanceID = kmsg.StringPtr("i9")
+		req.InstanceID = new("i9")
 		awaitSync(m3.c.Send(3, req))
 		req = m2.syncRequest()
-		req.InstanceID = kmsg.StringPtr("i3")
+		req.InstanceID = new("i3")
 		awaitSync(m2.c.Send(3, req))
 		r.Note("a stable group keeps its assignments")
 		req = m1.syncRequest()
@@ -257,7 +257,7 @@ func init() {
 			req.Generation--
 			req.MemberID = "nobody"
 			awaitSync(m.c.Send(5, req))
-			req.MemberID, req.Protocol = m.Member, kmsg.StringPtr("sticky")
+			req.MemberID, req.Protocol = m.Member, new("sticky")
 			awaitSync(m.c.Send(5, req))
 		}
 		f3 := m3.joinWithID()
@@ -292,7 +292,7 @@ func init() {
 		awaitSync(m1.sync(m1))
 		awaitSync(m2.c.Send(5, func() *kmsg.SyncGroupRequest {
 			req := m2.syncRequest()
-			req.ProtocolType = kmsg.StringPtr("consumer")
+			req.ProtocolType = new("consumer")
 			return req
 		}()))
 		m1.commit(4)

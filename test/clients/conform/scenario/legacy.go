@@ -211,7 +211,7 @@ func init() {
 		create.TimeoutMillis = 10000
 		ct := kmsg.NewCreateTopicsRequestTopic()
 		ct.Topic, ct.NumPartitions, ct.ReplicationFactor = r.ID("t"), 2, 1
-		ct.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: kmsg.StringPtr("1234567890")}}
+		ct.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: new("1234567890")}}
 		create.Topics = append(create.Topics, ct)
 		create.ValidateOnly = true
 		Do[*kmsg.CreateTopicsResponse](c, 1, create)
