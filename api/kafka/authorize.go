@@ -133,7 +133,7 @@ func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map
 	return denied, err
 }
 
-// betweenRequests calls ask if the broker accepts a request now that the client has not caused.
+// betweenRequests calls ask if the broker would now accept a request that kcoord sends on its own initiative.
 func (c *conn) betweenRequests(ask func()) {
 	switch {
 	case c.broker == nil || c.endError() != nil:

@@ -17,7 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// keepAliveDelay is the shortest time between a request for the coordinator and the ping that tells the broker of it.
+// keepAliveDelay is the shortest time between a request that kcoord handles itself and the ping that shows the broker that the
+// connection is in use.
 const keepAliveDelay = time.Second
 
 // unknownSoftware is what brokers record for a client that does not name its software.

@@ -27,7 +27,7 @@ func (s *Server) Clients() []clients.Connected {
 	return clients.Merge(all)
 }
 
-// OldClients returns the old requests since the start of the server.
+// OldClients returns the registry of the requests in old protocol versions that the server has received since it started.
 func (s *Server) OldClients() *clients.Registry { return &s.oldClients }
 
 // isIdentified reports whether conn.client is set. All goroutines except the reader must hold mu.

@@ -14,7 +14,7 @@ import (
 // own broker to a client that asks only for the brokers. With ZooKeeper, the id stays, because only the real controller
 // creates topics. Such a cluster has no metadata.version.
 
-// brokersOnly replaces the line of Metadata in the dispatch table for such a request.
+// brokersOnly replaces the Metadata entry of the dispatch table for a request that asks only for the brokers.
 var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}
 
 // maxBrokersOnlyBytes is enough for the fields of a Metadata request without topics.

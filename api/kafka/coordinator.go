@@ -29,11 +29,12 @@ type Coordinator interface {
 	Group(req group.Request, reply func(group.Response, error))
 	// EachGroup sends a request to all shards. The responses are in the order of the shards.
 	EachGroup(req group.Request, reply func([]group.Response, error))
-	// Has is a quick hint that kcoord owns a name. It does not wait. If it is false, ask Owners.
+	// Has is a quick hint that kcoord owns a group or transactional id. It does not wait. If it returns false, ask Owners.
 	Has(name entity.Name) bool
-	// Owners answers each question. It may wait for the broker or a move.
+	// Owners says for each question whether kcoord or the broker owns the group or transactional id. It may wait for the broker,
+	// or for a change of the owner.
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
-	// Cluster sends requests with kcoord's account. It returns nil if the broker can own no names.
+	// Cluster sends requests with kcoord's account. It returns nil if the broker cannot own any group or transactional id.
 	Cluster() cluster.Brokers
 	call.Giver
 }
@@ -158,8 +159,9 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	}
 }
 
-// confirmAbsent returns the findings for names that the client's broker says it lacks. A deposed coordinator lacks
-// the latest names. So other brokers first confirm the coordinator, and then it is asked again.
+// confirmAbsent checks the groups or transactional ids that the client's broker reports as missing, and returns the results. A
+// deposed coordinator does not know the latest ids. So other brokers first confirm that this broker is the coordinator, and then
+// kcoord asks it again.
 func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[string]cluster.Finding) {
 	if len(ids) == 0 {
 		return nil
@@ -231,8 +233,8 @@ func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) 
 	return resp, err
 }
 
-// handlerWithoutOwner returns the side that handles a request if the client's connection cannot find out the owner either.
-// None of these requests can create the name.
+// handlerWithoutOwner decides whether kcoord or the broker handles a request when the owner of its group or transactional id is
+// unknown, even after a lookup on the client's connection. None of these requests can create the group or id.
 func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownership.Owner {
 	key := kmsg.Produce // has no handler
 	if c.handling != nil {

@@ -223,8 +223,9 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 	return 0, func(string) nodeAddress { return at }
 }
 
-// agreeWithDataBrokers changes locate to name the sidecars that brokers without a sidecar name. A producer that alternates
-// between two coordinators would be fenced. A key keeps its address if the brokers name none, or a broker without a sidecar.
+// agreeWithDataBrokers changes locate so that it returns the same coordinator as the brokers without a sidecar do. A producer
+// that alternates between two coordinators would be fenced. A key keeps its address if those brokers return no coordinator, or
+// one that has no sidecar.
 func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
 	if c.srv.o.Quorum == nil || !c.srv.hasDataBrokers() || len(keys) == 0 {
 		return locate
@@ -244,8 +245,9 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 	}
 }
 
-// belongsElsewhere reports whether the current request has reached another coordinator broker than the one that leads its name's
-// partition. kcoord could serve it. But clients must leave a broker that has given up its partitions, because it may stop next.
+// belongsElsewhere reports whether the current request has reached a coordinator broker that does not lead the partition of its
+// group or transactional id. kcoord could serve the request. But clients must leave a broker that has given up its partitions,
+// because it may stop next.
 func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if c.srv.o.Quorum == nil || c.handling == nil || !c.srv.hasDataBrokers() {
 		return false

@@ -137,8 +137,8 @@ func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
 	return names, nil
 }
 
-// checkSession keeps a client from reading topics that only its session at the broker names. Clients open a new session after
-// a closed connection.
+// checkSession keeps a client from reading topics that are listed in its fetch session at the broker, but not in the request.
+// Clients open a new session after a closed connection.
 func (l *hostLimits) checkSession(req kmsg.Request, body []byte) error {
 	if !l.Restricts(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead) {
 		return nil

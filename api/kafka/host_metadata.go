@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// filteredMetadata replaces the line of Metadata in the dispatch table if the client's hostLimits concern it. Many clients ask
-// for all topics, so a closed connection would cost them their other topics too.
+// filteredMetadata replaces the Metadata entry of the dispatch table if the client's hostLimits affect Metadata. It filters the
+// response instead of closing the connection: many clients ask for all topics, and would lose the permitted ones too.
 var filteredMetadata = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).filterMetadata)}
 
 func (l *hostLimits) filtersMetadata() bool {

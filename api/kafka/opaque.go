@@ -18,7 +18,7 @@ import (
 // forwards opaque requests: those that its broker serves, and that kcoord need not read. They use the sender's own connection
 // to the broker, after its login. A gateway forwards none, because their responses may contain addresses.
 
-// unknownKey is the key of the line in the dispatch table that stands for all APIs without a line.
+// unknownKey is the key of the dispatch table's fallback entry, which stands for all APIs without their own entry.
 const unknownKey kmsg.Key = -1
 
 // opaqueAPIs are the lines of the dispatch table that only a sidecar serves. With ZooKeeper, the brokers and their controller

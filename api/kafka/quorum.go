@@ -26,7 +26,7 @@ type Quorum interface {
 	Standbys() []Peer
 	// NodeID returns the id of this node in the quorum.
 	NodeID() int32
-	// HasKey reports whether a node that may lead has a key.
+	// HasKey reports whether the key with this fingerprint belongs to a node that may lead the quorum.
 	HasKey(nodekey.Fingerprint) bool
 	// AgreesOnAddresses reports whether all gateways give clients the same addresses for the brokers.
 	AgreesOnAddresses() bool
@@ -152,7 +152,7 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
-// Txn reaches the leader only with the requests that accompany a forwarded one.
+// Txn sends a request to the leader only if it is needed for a client's request that this node forwards to the broker.
 func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {
 	if f.leader == nil {
 		reply(nil, coordinator.ErrNotCoordinator)

@@ -66,8 +66,9 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 	return roundTrip(near, append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }
 
-// leavesListToLeader reports whether a follower answers the current ListGroups or ListTransactions without kcoord's names.
-// The follower omits them if the client's Metadata lists the leader as another broker, because clients ask every broker.
+// leavesListToLeader reports whether a follower leaves kcoord's groups or transactional ids out of its response to the current
+// ListGroups or ListTransactions. It does so if the client's Metadata lists the leader as another broker, because clients ask
+// every broker.
 func (c *conn) leavesListToLeader() bool {
 	leader, ok := c.leader()
 	if c.port.listener.Gateway != nil {

@@ -73,7 +73,8 @@ func roundTrip(nc net.Conn, frame []byte) ([]byte, error) {
 	return response, err
 }
 
-// origin is the follower that has the client of a relayed connection, and the client's connection to the broker.
+// origin represents, on the leader, the follower that relays a connection. That follower holds the client's socket and the
+// client's connection to the broker.
 type origin struct {
 	near   net.Conn
 	number uint64

@@ -35,8 +35,8 @@ func (s *Server) wakeClients(now time.Time) {
 	}
 }
 
-// wake makes the client close its connection. A record with acks=0 may be on its way, and the client would never repeat it. So a
-// port with records only ends its own direction, and keeps reading such records for a while.
+// wake makes the client close its connection. A record with acks=0 may be in flight, and the client would never repeat it. So on
+// a port that carries records, wake closes only kcoord's sending half, and kcoord keeps reading such records for a while.
 func (c *conn) wake() {
 	c.isWoken.Store(true)
 	half, canHalfClose := c.nc.(interface{ CloseWrite() error })

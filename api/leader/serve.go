@@ -87,7 +87,8 @@ func (f *follower) respond(id uint64, handle func() response) {
 	f.handling.Go(func() {
 		var resp response
 		if panics.Catch(func() { resp = handle() }) != nil {
-			// Followers take some failures for the answer of an older release. The end of the session is unambiguous.
+			// End the session instead of reporting a failure. Followers would mistake some failures for the answer of an older
+			// release.
 			f.link.close()
 			return
 		}

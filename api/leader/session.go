@@ -122,8 +122,8 @@ func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	}
 }
 
-// Owners asks the leader for the owners of names. The owner is ownership.Nobody if the leader cannot tell, or does not
-// respond. A leader of a release without owners refuses the call, and owns all names.
+// Owners asks the leader who owns some groups or transactional ids. The owner is ownership.Nobody if the leader cannot tell, or
+// does not respond. A leader of an older release that does not track owners refuses the call, and kcoord then owns all ids.
 func (s *Session) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
 	resp, _ := s.callUntil(ctx.Done(), request{Owners: slices.Clone(questions)})
 	switch {

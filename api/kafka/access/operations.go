@@ -57,7 +57,8 @@ func startCoordinator(b Broker, group string) (isStarting bool, err error) {
 	return err == nil && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code, err
 }
 
-// manyGroups is the number of groups from which one DescribeGroups is sent before a test request for each group.
+// manyGroups is the smallest number of groups for which kcoord first sends one DescribeGroups for all of them, before it falls
+// back to a test request for each group.
 const manyGroups = 4
 
 // grantsByOperations returns a function that grants a right if it is among a group's operations. It leaves the other

@@ -63,7 +63,8 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	return l, nil
 }
 
-// askAs reads unknown ACLs with a client's own rights. So an administrator can still connect, and repair kcoord's account.
+// askAs reads the ACLs with a client's own rights when kcoord could not read them. So an administrator can still connect, and
+// repair kcoord's account.
 func (s *Set) askAs(c Client) (*Limits, error) {
 	if c.Versions != nil {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
@@ -209,7 +210,7 @@ func (l *Limits) allowsSome(r right) bool {
 	})
 }
 
-// samples returns names of a type. The ACLs of the principal treat every other name like one of these.
+// samples returns representative resource names of a type. The principal's ACLs treat any other name like one of the samples.
 func (s *Set) samples(principal string, resource kmsg.ACLResourceType) []string {
 	names := []string{pattern{resource: resource, name: wildcard}.sample()}
 	for _, a := range s.of(principal) {

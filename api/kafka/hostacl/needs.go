@@ -26,7 +26,7 @@ func (n need) or(op kmsg.ACLOperation) need {
 	return n
 }
 
-// asBroker is the need of the APIs that the table lacks. Only brokers use them.
+// asBroker is the right that is required for APIs without an entry in needs. Only brokers use those APIs.
 var asBroker = []need{on(cluster, clusterAction)}
 
 // needs has the rights that Kafka checks for each API. needsOf adds those that depend on the request.

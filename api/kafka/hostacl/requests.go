@@ -28,7 +28,8 @@ func (l *Limits) CheckAPI(key kmsg.Key) error {
 	return refusal(key, l.concerns(needsOfAPI(key)))
 }
 
-// concerns returns an ACL for a host that can make one of the needs fail. It returns nil if the names do not matter.
+// concerns returns a host-specific ACL that can withhold one of the needed rights. It returns nil if the resource names in the
+// request do not matter.
 func (l *Limits) concerns(all []need) (cause *ACL) {
 	for _, n := range all {
 		if n.orOnCluster == 0 || !l.allowsSome(right{cluster, n.orOnCluster}) {
@@ -79,7 +80,7 @@ type resources struct {
 	topicIDs [][16]byte
 }
 
-// fields has the type of resource that each field of kmsg's requests names.
+// fields maps the fields of kmsg's requests to the type of resource that they name.
 var fields = map[string]kmsg.ACLResourceType{
 	"Topic": topic, "TopicNames": topic, "SubscribedTopicNames": topic, "SourceTopics": topic, "RepartitionSinkTopics": topic,
 	"Group": group, "Groups": group, "GroupID": group, "GroupIDs": group,

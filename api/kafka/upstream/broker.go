@@ -119,9 +119,9 @@ func (b *Broker) Down() error {
 	return b.topics.down
 }
 
-// awaitCluster waits until the first refresh has checked the cluster. A broker of another cluster must not get
-// requests: it would apply markers and records to its own topics of the same names. If all seeds have failed,
-// awaitCluster returns the latest error.
+// awaitCluster waits until the first refresh has checked the cluster id. A broker of another cluster must not get requests: it
+// would apply markers and records to its own topics of the same names. If all seeds have failed, awaitCluster returns the latest
+// error.
 func (b *Broker) awaitCluster(ctx context.Context) error {
 	select {
 	case <-b.ready:

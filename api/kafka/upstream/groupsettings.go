@@ -17,7 +17,7 @@ func (b *Broker) GroupSettings() *groupconfig.Cache { return b.groupSettings }
 // GroupSettingsChanged must be called after the broker has answered a client that changes the settings of groups.
 func (b *Broker) GroupSettingsChanged(groups []string) { b.groupSettings.Changed(groups) }
 
-// ConfigureGroups sets the settings of groups that have none of their own, and the limits for those that have.
+// ConfigureGroups sets the default settings of groups, and the limits for per-group overrides.
 func (b *Broker) ConfigureGroups(defaults, least, most group.ConsumerSettings) {
 	b.groupSettings.Configure(defaults, least, most)
 }

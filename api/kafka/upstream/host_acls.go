@@ -53,7 +53,8 @@ func (h *hostACLs) init(isWatched bool) {
 	}
 }
 
-// assumedNoACLs stands for an authorizer that has only answered with errors. Unlike noACLs, it does not outlast a denial.
+// assumedNoACLs is the empty set that kcoord assumes if an authorizer has only answered with errors. Unlike noACLs, it is dropped
+// when the broker denies kcoord the right to read the ACLs.
 var noACLs, assumedNoACLs = &hostacl.Set{}, &hostacl.Set{}
 
 var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)

@@ -15,7 +15,8 @@ import (
 const (
 	// confirmWait limits the questions about a new topic id. The questions of clients wait behind them, and give up after 2.5 s.
 	confirmWait = 1500 * time.Millisecond
-	// After a failed attempt, the next one waits this many times as long as it took, and at least for fastRefresh.
+	// confirmPauses sets the pause after a failed attempt, as a multiple of that attempt's duration. The pause is at least
+	// fastRefresh.
 	confirmPauses = 4
 	// lastingDispute is longer than Kafka lists a dead broker by default.
 	lastingDispute = 10 * time.Second

@@ -55,11 +55,14 @@ type Options struct {
 	// HadHostACLs tells whether the previous run of kcoord last saw an ACL for a host. It is nil if that is unknown. It applies
 	// until this run has read the ACLs.
 	HadHostACLs *bool
-	// OnHostACLs is called after a read if the answer is new. After an error it is called again. It may be nil.
+	// OnHostACLs is called after a read of the ACLs if the answer to "does any ACL name a host?" is new. If it returns an error,
+	// it is called again. It may be nil.
 	OnHostACLs func(areAny bool) error
-	// HadNoAuthorizer is the answer from before the start. It applies only if no broker responds.
+	// HadNoAuthorizer tells whether the brokers had no authorizer in the previous run of kcoord. It applies only if no broker
+	// responds.
 	HadNoAuthorizer bool
-	// OnAuthorizer is called after a refresh if the answer is new. After an error it is called again. It may be nil.
+	// OnAuthorizer is called after a refresh if the answer to "may a broker have an authorizer?" is new. If it returns an error,
+	// it is called again. It may be nil.
 	OnAuthorizer func(mayHave bool) error
 	// Refresh is the time between two refreshes of all topics. Default: 1 s.
 	Refresh time.Duration

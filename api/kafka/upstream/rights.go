@@ -30,8 +30,8 @@ var (
 // WildcardWarning explains why a right that is missing on some topics must not simply be granted on all.
 const WildcardWarning = "with allow.everyone.if.no.acl.found=true, an ACL on all topics locks other users out"
 
-// topicDenialAge is how long a denied right on a topic, a group or a transactional id is reported. kcoord may never ask
-// about that name again.
+// topicDenialAge is how long a denied right on a topic, a group or a transactional id is reported. The report must expire,
+// because kcoord may never ask about that resource again.
 const topicDenialAge = 5 * time.Minute
 
 // denials tracks the rights that brokers have denied to kcoord's account.

@@ -107,8 +107,9 @@ func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string 
 // neighbourWait limits the question to another broker, because the questions of clients wait behind it.
 const neighbourWait = 500 * time.Millisecond
 
-// absentAtNeighbour returns those of the names that another broker does not show either. A sidecar asks only one, because
-// all sidecars ask. If none answers, it returns all names: a live broker cannot be reached while its sidecar is down.
+// absentAtNeighbour returns those of the topics that a second broker does not show either. A sidecar asks only one other broker,
+// because every sidecar does this check. If no broker answers, it returns all the topics: a live broker cannot be reached while
+// its sidecar is down.
 func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataResponseBroker, names []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, neighbourWait)
 	defer cancel()

@@ -52,7 +52,8 @@ func (t *Topics) noteDeletion(name string) {
 	}
 }
 
-// doubt keeps the view from answering for a topic. The zero value is no doubt.
+// doubt marks a topic that a client has changed, so that lookups do not rely on the cached view. The zero value means that the
+// view is trusted.
 type doubt struct {
 	change uint64    // the number of the latest change
 	until  time.Time // after a deletion, only a refresh that begins at this time or later ends the doubt
@@ -68,7 +69,8 @@ func (d doubt) after(change uint64, deleted bool) doubt {
 
 func (c *changes) doubtsName(name string) bool { return c.latest(name) > 0 }
 
-// doubtsID ends earlier than doubtsName, because an id never means a newer topic.
+// doubtsID reports whether a lookup by id must distrust the view's entry for a topic. This ends earlier than for doubtsName,
+// because an id, unlike a name, never refers to a newer topic.
 func (c *changes) doubtsID(name string) bool { return c.latest(name) > c.refreshed }
 
 func (c *changes) latest(name string) uint64 { return max(c.ofAll.change, c.byName[name].change) }

@@ -45,8 +45,8 @@ func countPartitions(t *kmsg.MetadataResponseTopic) (n int32) {
 	return n
 }
 
-// update updates the view with the topics in a response. It returns the topics whose name has another id now. It adds
-// topics to the argument unknown if the response could not describe them, or if they are still hidden.
+// update updates the view with the topics in a response. It returns the topics that were recreated: their name has a new id. It
+// adds topics to the argument unknown if the response could not describe them, or if they are still hidden.
 func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (replaced map[string][16]byte) {
 	found, absent := parseTopics(resp, unknown)
 	replaced = map[string][16]byte{}
@@ -170,8 +170,8 @@ func (t *Topics) deletingAmong(names []string) (unknown unknownTopics) {
 	return unknown
 }
 
-// setDown stores the error of a failed refresh. It reports whether the error should be logged. That is the case for the
-// first error after a successful refresh, and for the first one that concerns another cluster or the login.
+// setDown stores the error of a failed refresh, and reports whether to log it. It returns true for the first error after a
+// successful refresh, and for the first error about a wrong cluster or the login.
 func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -182,7 +182,7 @@ func (d *Decoder) skipFields(fields []field, version int16) {
 	}
 }
 
-// skipStruct skips a struct that may be null. Kafka takes all negative markers for null, but kmsg only -1.
+// skipStruct skips a struct that may be null. Kafka reads any negative marker byte as null, but kmsg reads only -1 as null.
 func (d *Decoder) skipStruct(f *field, version int16) {
 	switch marker := d.Next(1); {
 	case d.Malformed, int8(marker[0]) == -1:

@@ -17,7 +17,8 @@ const (
 	// maxStrangerBytes is how much it may send. HTTP/2 lets a client send 64 KiB of each request without waiting.
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
-	// strangerPatience is short, because a waiting connection looks silent, and the most silent one is closed first in a flood.
+	// strangerPatience is short, because an unauthenticated connection that waits its turn looks silent. In a flood, the
+	// connection that has been silent longest is closed first.
 	strangerPatience = 250 * time.Millisecond
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/localuser"
 )
 
-// watchClientPath tries the way of a client until the shutdown.
+// watchClientPath keeps testing whether a client can reach the coordinator, until the shutdown.
 func (s *server) watchClientPath() {
 	var listeners []clientpath.Listener
 	security := "#" // with other settings, a listener may refuse kcoord's account although it serves clients

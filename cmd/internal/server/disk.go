@@ -22,7 +22,7 @@ func (s *server) diskWait() time.Duration {
 	return s.backend.Writes().Oldest()
 }
 
-// checkDisk reports a stall. A write that waits for space is none.
+// checkDisk returns an error if the disk has stalled. A write that waits for free space does not count as a stall.
 func (s *server) checkDisk() error {
 	if wait := s.diskWait(); wait >= maxDiskWait && s.space.Usage().Level < diskspace.Exhausted {
 		return fmt.Errorf("the disk is stalled: a write has not finished for %s: check the disk of the data folder", wait.Round(time.Second))
@@ -56,7 +56,7 @@ func diskMetric(wait func() time.Duration) prometheus.Collector {
 	}, func() float64 { return wait().Seconds() })
 }
 
-// watchSpace takes the reserve, and watches the free space until the storage is closed.
+// watchSpace reserves disk space, and watches the free space until the storage is closed.
 func (s *server) watchSpace(ctx context.Context) {
 	folder := diskspace.Folder(s.config.Data)
 	if err := folder.DropHoles(); err != nil {

@@ -35,7 +35,7 @@ func (s *server) clusterFeatures() *kmsg.ApiVersionsResponse {
 	return s.upstream.Versions()
 }
 
-// finalized has the epoch 0 until a new node of a quorum has received the finalized version.
+// finalized returns the finalized version. On a new node of a quorum, its epoch is 0 until the node has received that version.
 func (s *server) finalized() upgrade.Finalized {
 	if s.quorum != nil {
 		return s.quorum.Finalized()

@@ -17,8 +17,8 @@ var connectionLimitKeys = []string{"max.connections", "max.connections.per.ip", 
 // mayBeFull reports whether a broker's limit of connections can cause an error of describeBrokers.
 func mayBeFull(err error) bool { return isUnanswered(err) || errors.Is(err, errSlowBroker) }
 
-// nameConnectionLimits adds the brokers' last known limits to a condition in which a connection gets no answer. A full broker
-// looks like an overloaded one, so the operator must decide whether a limit is the cause.
+// nameConnectionLimits adds the brokers' last known connection limits to the node's status when a connection gets no answer. A
+// broker at its limit looks like an overloaded one, so the operator must decide whether a limit is the cause.
 func nameConnectionLimits(c *adminpb.NodeCondition, brokers brokersettings.Known) {
 	var limits []string
 	for _, values := range brokers.Values {

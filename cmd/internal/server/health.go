@@ -137,7 +137,8 @@ func (s *server) warning() string {
 	return space + other
 }
 
-// readinessWarning adds the faults that clients meet to warning. Failing instead could hide the node behind a load balancer for good.
+// readinessWarning returns the result of warning, plus the faults that clients run into. These faults do not fail the readiness
+// check, because a load balancer could then hide the node for good.
 func (s *server) readinessWarning() string {
 	if ports := s.portsAtBroker(); ports != nil {
 		return cmp.Or(s.warning(), "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))

@@ -171,8 +171,8 @@ func catchPanics(h http.Handler) http.Handler {
 	})
 }
 
-// metricsHandler serves all metrics in Prometheus's text format, which every scraper reads. It streams the lag past the
-// registry, which would need half a kilobyte for each series.
+// metricsHandler serves all metrics in Prometheus's text format, which every scraper reads. It writes the lag metrics directly,
+// because the registry would need half a kilobyte for each series.
 type metricsHandler struct {
 	gatherer prometheus.Gatherer
 	// lag returns the lag, or nil if it is not computed yet. On a follower it returns false. Without lag metrics the field

@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// ownerMetrics collects the metrics of the mirror and of moves.
+// ownerMetrics collects the metrics about the copying of offsets to the broker (the mirror), and about groups and transactional
+// ids that change their owner.
 type ownerMetrics struct {
 	stats func() (coordinator.MirrorStats, []ownership.Moving)
 	now   func() time.Time

@@ -16,8 +16,8 @@ var (
 	gaugePartitions = lagGauge{"kafka_topic_partitions", "topic", "Number of partitions, in the topics of groups. Only with `metrics.group.lag=partitions`."}
 )
 
-// writeTopics writes the ends and the numbers of partitions. It does not count the ranges, because a partition without a
-// leader has none.
+// writeTopics writes the end offsets and the partition count of each topic. It does not derive the count from the offset ranges,
+// because a partition without a leader has no range.
 func writeTopics(w *bufio.Writer, ranges lag.Ranges, find func(name string) *upstream.Topic) {
 	names := slices.Sorted(maps.Keys(ranges))
 	header := gaugeEnd.header()

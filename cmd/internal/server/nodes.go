@@ -71,8 +71,8 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}, nil
 }
 
-// connectToCluster returns a sender for the coordinator's questions to the brokers. A watch moves no transactional ids, so it
-// does not read an old broker's log for them.
+// connectToCluster returns a sender for the coordinator's requests to the brokers. kcoord watch takes over no transactional ids,
+// so its sender does not read them from an old broker's transaction log.
 func (s *server) connectToCluster() (_ cluster.Sender, disconnect func()) {
 	sender, disconnect := s.upstream.Sender()
 	if s.config.WatchesOnly {

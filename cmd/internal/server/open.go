@@ -137,7 +137,8 @@ const (
 	// maxDeferredBytes limits the time to start after a crash. It is enough for 100,000 groups of ten partitions, even if
 	// each commit has only some of them.
 	maxDeferredBytes = 192 << 20
-	// maxReplicaDeferredBytes is lower, because a new leader must fold a shard's tail before it serves the shard.
+	// maxReplicaDeferredBytes is lower than maxDeferredBytes, because a new leader must copy the rest of a shard's log to the key
+	// table before it serves the shard.
 	maxReplicaDeferredBytes = 128 << 20
 )
 

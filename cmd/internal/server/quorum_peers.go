@@ -49,7 +49,8 @@ type info struct {
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
-	// ClosedPorts has the entries that have left Ports. They may open again while the reader is cut off.
+	// ClosedPorts lists the ports that were removed from Ports. They may open again while the node that reads this info is cut
+	// off.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
 	// Claims has the entries of Ports that clients must keep getting until their producers are drained: see package reroute.
 	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
@@ -91,7 +92,8 @@ func settingsOf(m quorum.Member) map[string]string {
 	return all
 }
 
-// briefSettings replaces long values with checksums. Each hello and each roster carries them, and a list can have a megabyte.
+// briefSettings replaces long values with checksums. The nodes send the settings in each hello message and each list of members,
+// and one value can be a megabyte long.
 func briefSettings(values map[string]string) map[string]string {
 	const maxLength = 200
 	brief := map[string]string{}
@@ -327,8 +329,9 @@ func majorityHeardAt(voters []quorum.Progress) time.Time {
 	return latestFirst[len(voters)/2].LastFetch
 }
 
-// reachOf returns the reach of each voter. A leader cannot end transactions at a broker that it misses, and many clients
-// cannot find a sidecar whose broker is missing in Metadata. While this node's broker stops, staying has those that do not.
+// reachOf returns the quorum.Reach of each voter. A leader cannot end transactions at a broker that it cannot reach, and many
+// clients cannot find a sidecar whose broker is missing in Metadata. While this node's broker stops, staying lists the brokers
+// that keep running.
 func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters

@@ -126,7 +126,7 @@ func (w *workingPorts) startUnlessPending(nodeOrAddress any, probe func()) {
 	})
 }
 
-// probeGateway tries each broker's port, because a gateway closes the port of a broker that it misses. To save connections,
+// probeGateway tries each broker's port, because a gateway closes the port of a broker that it cannot reach. To save connections,
 // a gateway without working ports must first report a leader on a bootstrap port.
 func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	hasWorkingPort := slices.ContainsFunc(g.brokerPorts, func(p peerPort) bool { return w.has(p.address) })
@@ -138,8 +138,9 @@ func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	}
 }
 
-// probePort gives a port without a leader the time of an election. It does so even if another gateway reports a leader,
-// because the nodes notice an election at different times. A failed probe drops the port.
+// probePort tests a port. If the port reports no leader, it still counts as working for as long as an election takes. This holds
+// even if another gateway reports a leader, because the nodes notice an election at different times. A failed probe drops the
+// port.
 func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
 	answer := w.probe(ctx, p)
 	deadline := time.Now().Add(w.electionWait)

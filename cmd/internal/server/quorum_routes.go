@@ -60,8 +60,9 @@ func (q *quorumNode) electionWait() time.Duration {
 	return 2*q.s.config.Quorum.FetchTimeout + maxElection
 }
 
-// updateRoutes keeps the routes for the time of an election. Later its roster may be out of date, so it names only the
-// workingPorts of other gateways. Brokers without such a port get this gateway's own.
+// updateRoutes decides which gateway's address clients get for each broker. Without a leader, it keeps the routes for as long as
+// an election takes. After that, this node's list of voters may be out of date, so it uses only the workingPorts of other
+// gateways. Brokers without such a port get this gateway's own.
 func (q *quorumNode) updateRoutes(roster *rosterAge, own info) {
 	if !q.s.isGateway() {
 		return
@@ -202,7 +203,8 @@ func (q *quorumNode) announceLeaving(ctx context.Context) {
 	}
 }
 
-// hasLeft reports whether the roster shows that this node stops, and that its claims delay no broker's move.
+// hasLeft reports whether the quorum's list of members shows that this node is stopping, and that it no longer keeps any broker
+// from moving to another gateway.
 func hasLeft(s quorum.Status) bool {
 	i := slices.IndexFunc(s.Voters, func(v quorum.Member) bool { return v.Node == s.Self.Node })
 	if i < 0 {

@@ -114,7 +114,7 @@ func changeMessage(c config.Change) *adminpb.SettingChange {
 // validUTF8 lets gRPC send a text that contains a path in another encoding.
 func validUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// applyLimits passes on the current settings that can follow the brokers.
+// applyLimits applies the current values of the settings that kcoord can adopt from the brokers.
 func (s *server) applyLimits() {
 	c := s.currentConfig()
 	if s.kafka != nil {

@@ -44,7 +44,8 @@ const (
 var descNeedsAttention = desc("kcoord_needs_attention",
 	"The problems of kcoord itself that this node finds, by their kind in `kcoord status`. The kind `unknown` counts the reasons why it cannot tell.", "kind", "severe")
 
-// attentionMetrics shows the status. Groups and transactions have their own metrics, and each node is scraped itself.
+// attentionMetrics exports this node's status as a metric. It leaves out groups and transactions, which have their own metrics,
+// and other nodes, which are scraped separately.
 type attentionMetrics struct{ recent *health.Recent }
 
 func newAttentionMetrics(a *admin.Server) attentionMetrics {

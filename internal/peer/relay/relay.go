@@ -37,7 +37,8 @@ type Layout interface {
 	HasDataBrokers() bool
 	// HasSidecar reports whether clients reach kcoord at a broker's address.
 	HasSidecar(broker int32) bool
-	// NamesOtherSidecar reports whether the brokers send a name's clients to the sidecar of another broker than this one.
+	// NamesOtherSidecar reports whether the brokers send the clients of a group or transactional id to the sidecar of a broker
+	// other than the given one.
 	NamesOtherSidecar(name entity.Name, broker int32) bool
 }
 

@@ -115,8 +115,8 @@ func (g *Gate) awaitChange(stop <-chan struct{}) bool {
 	return true
 }
 
-// refuses decides about a request after a move. A client that still connects here after refreshTime is served, because a
-// gateway that is cut off from the quorum may have named this port. REQUIRES mu.
+// refuses reports whether to refuse a request after the broker was rerouted to another gateway. A client that still connects here
+// after refreshTime is served, because a gateway that is cut off from the quorum may have named this port. REQUIRES mu.
 func (g *Gate) refuses(conn uint64) bool {
 	if conn <= g.newestAtMove {
 		g.refusesUntil = time.Now().Add(refreshTime)

@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// maxWait limits the wait for a give-back, and for the broker's coordinator to start. Clients give up after 30 s.
+	// maxWait limits the wait for kcoord to give a group back to the broker, and for the broker's coordinator to start. Clients
+	// give up after 30 s.
 	maxWait    = 10 * time.Second
 	retryPause = 100 * time.Millisecond
 )
@@ -48,8 +49,9 @@ func (r request) handle() {
 	}
 }
 
-// failsTrial completes the call and returns true if the broker would refuse a join for its rights, its topics or a
-// feature that is off. The broker checks these first, and then refuses the trial's member.
+// failsTrial sends the broker a trial request with a member that does not exist. It completes the call and returns true if the
+// broker would refuse the real join because of the client's rights, its topics or a feature that is off. The broker checks these
+// first, and only then refuses the unknown member.
 func (r request) failsTrial() bool {
 	if r.trial == nil {
 		return false
@@ -67,7 +69,7 @@ func (r request) failsTrial() bool {
 	return false
 }
 
-// pass completes the call and returns true, unless kcoord owns the name.
+// pass passes the request to the broker, completes the call and returns true, unless kcoord owns the group.
 func (r request) pass(claims bool) bool { return r.passOrUndo(claims, func() {}) }
 
 // passOrUndo is like pass, and calls undo before the client gets a refusal of the broker.
@@ -88,8 +90,8 @@ func (r request) passOrUndo(claims bool, undo func()) bool {
 
 func (r request) forward() (kmsg.Response, error) { return r.k.ForwardAsIs(r.req) }
 
-// forwardWhenReady waits while the broker's coordinator starts. kcoord answers FindCoordinator for a new name, so the
-// broker may never have got one. Only that request makes it create __consumer_offsets.
+// forwardWhenReady forwards the request, and waits while the broker's coordinator starts. The broker creates __consumer_offsets
+// only when it gets a FindCoordinator request. It may never have got one, because kcoord answers FindCoordinator for new groups.
 func (r request) forwardWhenReady() (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
@@ -114,7 +116,7 @@ func (r request) mayBecomeCoordinator() bool {
 	return found.ErrorCode == kerr.CoordinatorNotAvailable.Code || found.ErrorCode == 0 && r.k.Conn.ReachesBroker(found.NodeID)
 }
 
-// askAboutOwnName handles a request that cannot create a group, for a name that is new or kcoord's.
+// askAboutOwnName handles a request that cannot create a group, if the group id is new or belongs to kcoord.
 func (r request) askAboutOwnName() {
 	resp, err := r.forward()
 	switch {
@@ -129,7 +131,7 @@ func (r request) askAboutOwnName() {
 	}
 }
 
-// replaceOwnGroup handles a request that would create a group with a name of kcoord.
+// replaceOwnGroup handles a request that would create a group at the broker with a group id that kcoord owns.
 func (r request) replaceOwnGroup() {
 	node := r.k.Conn.Giver()
 	if node == nil {
@@ -156,8 +158,9 @@ func (r request) replaceOwnGroup() {
 	}
 }
 
-// takeBack undoes a give-back after the broker has refused the join, for a reason that the trial cannot show. The take is
-// refused if another member has made the group a streams group in the meantime.
+// takeBack returns a group to kcoord that kcoord gave to the broker for a join. It runs if the broker has refused that join for a
+// reason that the trial request cannot show. The group stays at the broker if another member has made it a streams group in the
+// meantime.
 func (r request) takeBack(node call.Giver) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
@@ -173,7 +176,8 @@ func (r request) takeBack(node call.Giver) {
 	r.k.Recheck(call.OfGroup(r.group, "").Name) // a deleted group has left nothing to take
 }
 
-// mayReplace reports whether Kafka would create the group. A deleted group is still kcoord's until its mirror is deleted.
+// mayReplace reports whether Kafka would create the group. A deleted group still belongs to kcoord until the copy of its offsets
+// at the broker is deleted too.
 func (r request) mayReplace(ctx context.Context) (bool, error) {
 	classic, err := ask[*kmsg.DescribeGroupsResponseGroup](ctx, r.k, group.Describe{Group: r.group})
 	if err != nil {

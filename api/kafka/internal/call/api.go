@@ -17,12 +17,13 @@ type API struct {
 	Handle Handler
 	// Pipelined: the connection's next request does not wait for the response.
 	Pipelined bool
-	// SurvivesTake: if a take ends while the broker has the request, kcoord handles it too, instead of answering
-	// NOT_COORDINATOR. Clients back off after that error, and a stable classic group sends only such requests.
+	// SurvivesTake: if kcoord finishes taking over the group while the broker has the request, kcoord handles the request too,
+	// instead of answering NOT_COORDINATOR. Clients back off after that error, and a stable classic group sends only requests
+	// with this flag.
 	SurvivesTake bool
 	// IsForCoordinator: clients send the request to the coordinator of its group or transactional id.
 	IsForCoordinator bool
-	// IsForTxn: that coordinator is the one of the transactional id.
+	// IsForTxn: clients send the request to the coordinator of its transactional id, not to that of a group.
 	IsForTxn bool
 	// Parks: the request may be parked. A shutdown does not wait for it.
 	Parks bool

@@ -16,7 +16,7 @@ import (
 // Only handlers may call the functions in this file. They do so before they check rights and topics, because the broker
 // checks both for its own groups and transactional ids.
 
-// Question asks for the owner of a name.
+// Question asks whether kcoord or the broker owns a group or transactional id.
 type Question = ownership.Question
 
 // OfGroup returns the question for a group. The member may be empty.
@@ -38,8 +38,9 @@ func (k *Call) Announce(group, member string, generation int32) Question {
 	return q
 }
 
-// PassThrough sends a request to the broker if the broker owns the name. It reports whether it has completed the call.
-// The broker's response goes to the client unchanged. If there is none, fail builds the response from the error.
+// PassThrough sends a request to the broker if the broker owns its group or transactional id. It reports whether it has completed
+// the call. The broker's response goes to the client unchanged. If the broker does not respond, fail builds the response from the
+// error.
 func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool {
 	p, isPassed := k.Pass(q, func() (kmsg.Response, error) { return k.Forward(req) })
 	if !isPassed {
@@ -53,10 +54,11 @@ func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool
 	return true
 }
 
-// Pass calls forward if the broker owns the name, and returns the result. It returns false if kcoord owns the name. It
-// does not complete the call.
+// Pass calls forward if the broker owns the group or transactional id, and returns the result. It returns false if kcoord is the
+// owner. It does not complete the call.
 //
-// A refused request leaves nothing behind: its member is not noted, and a claim of the name ends.
+// A request that the broker refuses has no lasting effect: kcoord does not record its member, and ends any claim of the id for
+// the broker.
 func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, isPassed bool) {
 	if k.Conn.Owns(q.Name) {
 		return Part{}, false
@@ -84,7 +86,7 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 	return Part{Resp: resp}, true
 }
 
-// Recheck makes names new again if the broker does not have them.
+// Recheck makes kcoord treat groups or transactional ids as new again if the broker does not have them.
 func (k *Call) Recheck(names ...entity.Name) {
 	questions := make([]Question, len(names))
 	for i, name := range names {
@@ -93,10 +95,10 @@ func (k *Call) Recheck(names ...entity.Name) {
 	k.Conn.Owners(questions)
 }
 
-// PassAll calls forward once with the distinct names that the broker owns, unless there are none. The result has an
-// entry for each name that kcoord must not handle. The entry is nil if the client may get the broker's answer.
+// PassAll calls forward once with the distinct groups or transactional ids that the broker owns, unless there are none. The
+// result has an entry for each id that kcoord must not handle. The entry is nil if the client may get the broker's answer.
 //
-// The owners are checked again after the broker has answered. A move that has begun in between may have missed the
+// The owners are checked again after the broker has answered. A change of the owner that has begun in between may have missed the
 // request, so the client must send it again, unless API.SurvivesTake is set.
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
 	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })

@@ -27,11 +27,13 @@ import (
 )
 
 const (
-	// awaitFor is how long a batch that was not written is expected again. Its retry may have taken another way.
+	// awaitFor is how long the Guard expects the retry of a batch that was not written. The wait is limited because the retry may
+	// have reached the broker by another route.
 	awaitFor = time.Minute
 	// delayFor replaces awaitFor if the broker cannot be asked.
 	delayFor = 5 * time.Second
-	// trustFor is how long a written batch of version 1 counts. Its epoch can outlast the partition's memory of the producer.
+	// trustFor is how long the Guard relies on having seen a batch written, in transaction version 1. There, the partition can
+	// forget the producer while its epoch is still in use.
 	trustFor = 5 * time.Second
 	// generationSize limits the memory to about 12 MiB.
 	generationSize = 50_000
@@ -162,7 +164,8 @@ func (g *Guard) Answered(w Write, p entity.TopicPartition, code int16) {
 	}
 }
 
-// keyOf includes the transactional id, because the client has proved its right only on that.
+// keyOf returns the key for a write to a partition. The key includes the transactional id, because the client has proved its
+// right only on that id.
 func (g *Guard) keyOf(w Write, p entity.TopicPartition) uint64 {
 	type key struct {
 		id        string

@@ -68,8 +68,8 @@ func New(b Broker, log zerolog.Logger) *Cache {
 	}
 }
 
-// Configure sets the settings of groups that have none of their own, and the limits for those that have. Until it is
-// called, no group has settings of its own.
+// Configure sets the default settings of groups, and the limits for per-group overrides. Until it is called, all overrides are
+// ignored.
 func (c *Cache) Configure(defaults, least, most group.ConsumerSettings) {
 	c.bounds.Store(&bounds{defaults, least, most})
 }

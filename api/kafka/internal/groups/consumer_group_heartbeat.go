@@ -67,8 +67,8 @@ func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	if err != nil || req.MemberEpoch <= 0 || !isOfOtherType(resp.(*kmsg.ConsumerGroupHeartbeatResponse)) {
 		return resp, err
 	}
-	// The member may come from a lost kcoord, whose classic members have joined the mirror's copy first. The broker's answer
-	// would end the client.
+	// The member may come from a kcoord that was lost. Classic members of its group have then already joined the broker's copy of
+	// the group. The broker's answer would be fatal for the client.
 	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 

@@ -57,7 +57,8 @@ func describeGroups(k *call.Call, req *kmsg.DescribeGroupsRequest) error {
 	return nil
 }
 
-// describeAtBroker adds the error of version 6 to the unknown groups of an older broker.
+// describeAtBroker asks the broker to describe groups. An older broker reports no error for an unknown group, so describeAtBroker
+// adds the GROUP_ID_NOT_FOUND of version 6.
 func describeAtBroker(k *call.Call, ids []string, include bool) ([]kmsg.DescribeGroupsResponseGroup, error) {
 	resp, err := k.Forward(&kmsg.DescribeGroupsRequest{Groups: ids, IncludeAuthorizedOperations: include})
 	if err != nil {

@@ -160,8 +160,8 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 	return progressed, outgrown
 }
 
-// maxGrowth is how much larger than the broker's response the message sets are expected to be. Only decompressed
-// records can grow more. See errOutgrown.
+// maxGrowth is the expected upper limit for the size of the converted message sets, as a multiple of the size of the broker's
+// response. Only decompressed records can grow more. See errOutgrown.
 const maxGrowth = 5
 
 func (f *fetch) request(partitions []*fetchPartition, wait time.Duration, minLimit int) *kmsg.FetchRequest {

@@ -37,7 +37,7 @@ const MaxWriteTime = time.Minute
 // Waiting for it while holding memory could deadlock, so the translation frees everything and starts again.
 var errOutgrown = errors.New("converted records exceed the reserved memory")
 
-// pool is memory of totalBytes.
+// pool is a memory budget of totalBytes.
 type pool struct {
 	*semaphore.Weighted
 	users atomic.Int64 // reservations that hold memory or wait for it

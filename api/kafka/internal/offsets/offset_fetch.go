@@ -61,7 +61,7 @@ func offsetFetch(c *call.Call, body []byte) error {
 	return nil
 }
 
-// denyGroups answers those of kcoord's groups that the client may not describe.
+// denyGroups sets an authorization error for each group that kcoord owns and that the client may not describe.
 func (k *offsetCall) denyGroups() {
 	f, own := &k.fetch, k.fetch.groups
 	if len(f.answered) > 0 {

@@ -113,8 +113,8 @@ func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Act
 	return nil
 }
 
-// makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID if a give-back has removed
-// the member. A client can build its commit before it joins the broker's group, and send it afterwards.
+// makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID if kcoord removed the member when it
+// gave the group back to the broker. A client can build its commit before it joins the broker's group, and send it afterwards.
 func makeAbortableIfDrained(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp any) error {
 	fenced := fencedPartitions(resp)
 	if fenced == nil {
@@ -212,7 +212,7 @@ func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.B
 	return resp, err
 }
 
-// noteZombie adds the broker's refusal of a member to the events of the transactional id.
+// noteZombie records in the transactional id's events that the broker has refused the group member of a commit.
 func noteZombie(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp kmsg.Response) {
 	r, _ := resp.(*kmsg.TxnOffsetCommitResponse)
 	if r == nil || len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {

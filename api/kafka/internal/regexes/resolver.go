@@ -32,7 +32,8 @@ const (
 	timeSlice = 5 * time.Millisecond
 	// maxQuickTime and maxMatchTime limit the processor time of one expression in a group's job, and in a slow job.
 	maxQuickTime, maxMatchTime = 100 * time.Millisecond, 10 * time.Second
-	// maxCharge is the most that one slice counts. A pause of the process must not make an expression too slow.
+	// maxCharge is the most time that one time slice is charged to an expression. Otherwise a pause of the process could make the
+	// expression count as too slow.
 	maxCharge = 500 * time.Millisecond
 	// maxNames limits the matches that all jobs hold together.
 	maxNames = 4 << 20

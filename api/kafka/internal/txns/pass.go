@@ -71,8 +71,8 @@ type (
 	batchedResult = kmsg.AddPartitionsToTxnResponseTransaction
 )
 
-// passBatch passes the broker's transactions of an AddPartitionsToTxn from a broker through. Behind a sidecar, brokers
-// reach each other's coordinators through kcoord.
+// passBatch handles a batched AddPartitionsToTxn that a broker has sent. It passes the transactions whose ids the broker owns
+// through to the broker. Behind a sidecar, brokers reach each other's coordinators through kcoord.
 func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstream.Lookup) map[string]call.Part {
 	var ids []string
 	for _, t := range req.Transactions {
@@ -107,8 +107,8 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstre
 	}, func(t *batchedResult) string { return t.TransactionalID })
 }
 
-// answerForMove returns the result for a transaction of the broker if a move of its id decides it, and otherwise nil. The
-// request stands for a Produce that kcoord has not seen.
+// answerForMove returns the result for a transaction of the broker if a change of its transactional id's owner decides that
+// result. Otherwise it returns nil. A broker sends this request on behalf of a Produce that kcoord has not seen.
 func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batchedResult {
 	pass := txn.PassOf(txn.AddPartitions{AddPartitionsToTxnRequestTransaction: t, Broker: true})
 	if errors.Is(lookup.Err, kerr.TopicAuthorizationFailed) {
@@ -130,7 +130,7 @@ func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batche
 	return txn.AnswerOnce(t, func(string, int32) int16 { return passage.Code })
 }
 
-// passDescribe passes the broker's part of a DescribeTransactions through.
+// passDescribe passes a DescribeTransactions through for the transactional ids that the broker owns.
 func passDescribe(k *call.Call, ids []string) map[string]call.Part {
 	return call.PassBatch(k, entity.Txn, ids, func(ids []string) ([]kmsg.DescribeTransactionsResponseTransactionState, error) {
 		resp, err := k.Forward(&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids})

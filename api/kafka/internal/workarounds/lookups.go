@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// stuckDelay is how long a client must repeat its lookup. A healthy consumer also repeats it while it connects.
+	// stuckDelay is how long a client must keep repeating a coordinator lookup before it counts as stuck. A healthy consumer also
+	// repeats the lookup while it connects.
 	stuckDelay = 1500 * time.Millisecond
 	// maxLookupGap ends a series of lookups. A client spreads them over its connections, and a producer repeats its lookup only
 	// after a failed connect, which can take 30 s. A healthy consumer repeats it every ten minutes.
@@ -30,12 +31,13 @@ type lookupSeries struct {
 	delay         time.Duration // doubles with each refusal, so that a slow client can still connect
 }
 
-// ShouldRefuseLookup decides RefuseLookup for a coordinator whose address may have changed. It keeps the lookup's strings.
+// ShouldRefuseLookup reports whether to apply the workaround RefuseLookup to a lookup whose coordinator may have a new address.
+// It keeps the lookup's strings.
 func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
 	if !c.MayBeLibrdkafka() {
 		return false
 	}
-	// A producer asks too seldom for a series, and at different gateways.
+	// A producer's lookups are too rare to form a series, and they go to different gateways.
 	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markHelped(maphash.Comparable(idSeed, l)) {
 		return c.server.use(RefuseLookup)
 	}

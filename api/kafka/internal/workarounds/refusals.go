@@ -42,7 +42,7 @@ func (c *Conn) NoteNewRole() {
 	r.redirects, r.since = 0, time.Time{}
 }
 
-// ShouldCloseMisdirected decides CloseMisdirected after a request to a follower.
+// ShouldCloseMisdirected reports whether to apply the workaround CloseMisdirected after a request to a follower.
 func (c *Conn) ShouldCloseMisdirected() bool {
 	r := &c.refusals
 	if r.hasRedirect.Swap(false) {
@@ -51,7 +51,7 @@ func (c *Conn) ShouldCloseMisdirected() bool {
 	return r.redirects >= MaxRedirects && c.server.use(CloseMisdirected)
 }
 
-// ShouldCloseLeaderless decides CloseLeaderless after a request to a node without a leader.
+// ShouldCloseLeaderless reports whether to apply the workaround CloseLeaderless after a request to a node without a leader.
 func (c *Conn) ShouldCloseLeaderless(now time.Time) bool {
 	r := &c.refusals
 	if !r.hasRefusal.Swap(false) {

@@ -28,7 +28,8 @@ const (
 	repeatPeriod = 3 * WakeDelay
 	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
 	wakePeriod = 15 * time.Minute
-	// maxUnusedAge tells the connections that a change has caused from those of idle clients.
+	// maxUnusedAge separates unused connections that clients opened because the cluster changed from the connections of clients
+	// that are merely idle.
 	maxUnusedAge = 15 * time.Second
 	// maxHelped limits the memory for transactional ids.
 	maxHelped = 100_000
@@ -109,7 +110,8 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 	return now.Sub(ch.leftAt) <= maxLookupGap
 }
 
-// noteWake allows repeats for a client id, but only after a recent departure. Without one, the producer was probably just slow.
+// noteWake allows repeated wake-ups for a client id, but only if a node has recently left. Otherwise the producer was probably
+// just slow.
 func (ch *changes) noteWake(now time.Time, client uint64) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -164,8 +166,8 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	}
 }
 
-// ShouldWake decides WakeProducer and WakeUnused for a connection without requests in flight. A wake-up after a departure allows
-// repeats. Any goroutine may call it.
+// ShouldWake reports whether to apply the workaround WakeProducer or WakeUnused to a connection without requests in flight. If a
+// node has recently left, the wake-up may be repeated later. Any goroutine may call it.
 func (c *Conn) ShouldWake(r Round) bool {
 	if !c.MayBeLibrdkafka() || !c.decideWake(r) {
 		return false
@@ -174,8 +176,8 @@ func (c *Conn) ShouldWake(r Round) bool {
 	return true
 }
 
-// ShouldRepeatWake decides WakeUnused after a wake-up. The connection may be another client's, so the server must ask only at a port
-// that carries no records. Any goroutine may call it.
+// ShouldRepeatWake reports whether to apply the workaround WakeUnused after an earlier wake-up. The connection may be another
+// client's, so the server must ask only at a port that carries no records. Any goroutine may call it.
 func (c *Conn) ShouldRepeatWake(r Round) bool {
 	return c.MayBeLibrdkafka() && c.mayRepeatWake.Load() && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)
 }

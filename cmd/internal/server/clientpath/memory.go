@@ -11,7 +11,7 @@ import (
 // grow.
 const maxRemembered = 4096
 
-// memory knows when each step has last worked. The time is zero if that was before the start.
+// memory records when each step of the connection test last worked. The time is zero if that was before this process started.
 type memory struct {
 	workedAt map[stepID]time.Time
 	hasNews  bool // a step has worked for the first time, and is not stored yet

@@ -55,7 +55,7 @@ type stepID struct {
 	address string // empty for the connection to this node's own socket
 }
 
-// inMetadata replaces the address in a step that only checks whether the answers name one.
+// inMetadata takes the place of the address in a step that only checks whether the responses contain an address.
 const inMetadata = "metadata"
 
 // step is the outcome of a step in one round.
@@ -63,7 +63,8 @@ type step struct {
 	stepID
 	isOwn    bool // clients need it to find this node
 	isNeeded bool // clients need it now
-	// isLearning means that only a success counts. After an election, the node then knows that the address can work.
+	// isLearning means that a success of this step is recorded, and a failure is ignored. After an election, the node then knows
+	// that the address can work.
 	isLearning bool
 
 	failure        string // empty if it has worked
@@ -181,7 +182,7 @@ func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.F
 }
 
 // toBrokers returns the addresses of all brokers that clients reach through kcoord. If each broker has a sidecar, there can be
-// many, so those that do not lead try another broker only until its address has worked.
+// many addresses. So a sidecar that does not lead tests another broker's address only until it has worked once.
 func (e *entrance) toBrokers(v View, brokers map[int32]string, learns bool) (targets []target) {
 	isLearning := !v.IsGateway && !v.HasDataBrokers && !v.leads()
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {

@@ -16,7 +16,8 @@ const (
 	interval = 5 * time.Second
 	// viewInterval is how often a node looks for a change of its View, which starts a round at once.
 	viewInterval = 100 * time.Millisecond
-	// followUp replaces interval after such a round, because other nodes may notice the change later.
+	// followUp replaces interval after a round that a change of the View has started, because other nodes may notice the change
+	// later.
 	followUp = time.Second
 	// learnInterval is how often a node tries the addresses that it would only try as the leader, until they have worked.
 	learnInterval = time.Minute
@@ -48,7 +49,8 @@ type Result struct {
 	Faults      []Fault
 	NotVerified []string // without their last periods
 	Own         Verdict
-	// Unknown describes a step that has worked earlier, and now fails for an unknown time. It is empty if there is none.
+	// Unknown describes a step that worked earlier and fails now, if the node cannot tell how long it has been failing. It is
+	// empty if there is no such step.
 	Unknown string
 }
 

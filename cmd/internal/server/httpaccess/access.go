@@ -64,7 +64,7 @@ func (a Access) GuardMetrics(isSecret func() bool, h http.Handler) http.Handler 
 	})
 }
 
-// waysIn names what the metrics accept.
+// waysIn describes the kinds of credentials that the metrics endpoint accepts.
 func (a Access) waysIn() string {
 	switch {
 	case a.AdmitsOperators():
