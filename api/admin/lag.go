@@ -45,9 +45,8 @@ func (s *lagService) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroups
 	if err != nil {
 		return nil, err
 	}
-	in := s.lags.Inspector
-	resp := surveyMessage(in, v)
-	resp.MirrorOff = !in.HasMirror()
+	resp := surveyMessage(v)
+	resp.MirrorOff = !s.lags.Inspector.HasMirror()
 	if snapshot := v.Snapshot; snapshot != nil {
 		resp.LagAgeMs = time.Since(snapshot.Began).Milliseconds()
 		resp.EndsUnknown = errorText(cmp.Or(snapshot.EndsUnknown, snapshot.BrokerEndsUnknown))
@@ -63,9 +62,9 @@ func (s *lagService) SurveyGroups(ctx context.Context, req *adminpb.SurveyGroups
 	return resp, nil
 }
 
-func surveyMessage(in *inspect.Inspector, v *lags.Survey) *adminpb.SurveyGroupsResponse {
+func surveyMessage(v *lags.Survey) *adminpb.SurveyGroupsResponse {
 	message := func(r *lags.Row) *adminpb.ListedGroup {
-		m := listedGroup(in, &r.Listed)
+		m := listedGroup(&r.Listed)
 		addVerdict(m, v.Verdict(&r.Listed))
 		return m
 	}

@@ -88,7 +88,7 @@ func (g *groups) listedGroups(req *adminpb.ListGroupsRequest, judge lags.Judge, 
 	for i := range groups {
 		l = inspect.Listed{Listed: groups[i], IsAtBroker: isAtBroker}
 		annotate(&l)
-		all[i] = listedGroup(g.inspector, &l)
+		all[i] = listedGroup(&l)
 		switch {
 		case !req.GetLag():
 			all[i].Members = 0 // the API counts them only with the lag
@@ -99,7 +99,7 @@ func (g *groups) listedGroups(req *adminpb.ListGroupsRequest, judge lags.Judge, 
 	return all
 }
 
-func listedGroup(in *inspect.Inspector, l *inspect.Listed) *adminpb.ListedGroup {
+func listedGroup(l *inspect.Listed) *adminpb.ListedGroup {
 	return &adminpb.ListedGroup{
 		Group: validText(l.ID), State: l.State, Type: l.Type, ProtocolType: validText(l.ProtocolType), Members: int32(l.Members),
 		Owner: ownerName(l.IsAtBroker), MovingTo: l.MovingTo, Bypass: l.Bypass, MirrorProblem: validText(l.MirrorProblem),
