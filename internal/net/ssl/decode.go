@@ -147,25 +147,20 @@ func (s Settings) pkcs12Trusted(data string) ([]*x509.Certificate, error) {
 // loadJKS reads a JKS store. Its password protects only a checksum, which Java also ignores if no password is set.
 func (s Settings) loadJKS(data, password, setting string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
-	if password == "" {
-		data = withEmptyPassword(data)
-	}
-	switch err := store.Load(strings.NewReader(data), []byte(password)); {
+	unread := strings.NewReader(data)
+	switch err := store.Load(unread, []byte(password)); {
 	case err == nil:
 		return store, nil
-	case err.Error() == "got invalid digest" && password != "": // the library has no value for this error
-		return store, s.errorf("the password is wrong: check $%s", setting)
-	default:
+	case err.Error() != "got invalid digest": // the library has no value for this error
 		return store, fmt.Errorf("%w: create the store again", err)
+	case password != "":
+		return store, s.errorf("the password is wrong: check $%s", setting)
 	}
-}
-
-// withEmptyPassword replaces the checksum at the end of a JKS store, because the library always checks it.
-func withEmptyPassword(data string) string {
+	// The library always checks the checksum, which it has just read. So give it the one for an empty password.
 	const salt = "Mighty Aphrodite" // part of the format
-	entries := data[:max(len(data)-sha1.Size, 0)]
+	entries := data[:len(data)-unread.Len()-sha1.Size]
 	sum := sha1.Sum([]byte(salt + entries))
-	return entries + string(sum[:])
+	return store, store.Load(strings.NewReader(entries+string(sum[:])), nil)
 }
 
 func (s Settings) jksKey(data string) (any, []*x509.Certificate, error) {

@@ -135,3 +135,19 @@ func TestReload(t *testing.T) {
 		t.Errorf("ServerConfig has the old certificate: %v", err)
 	}
 }
+
+// A template for secrets can add a line break to a store. Java ignores it.
+func TestJKSWithTrailingBytes(t *testing.T) {
+	file := t.TempDir() + "/trust.jks"
+	data, err := os.ReadFile("testdata/trust.jks")
+	check(t, err)
+	check(t, os.WriteFile(file, append(data, '\n'), 0o600))
+	t.Chdir("testdata")
+	for _, password := range []string{"", storePassword} {
+		stores := ssltest.Open(t, ssl.Settings{
+			KeystoreLocation: "leaf.crt", KeyLocation: "plain.key", TruststoreLocation: file, TruststorePassword: password,
+		})
+		_, _, err = handshake(t, stores, stores.Connect)
+		check(t, err)
+	}
+}
