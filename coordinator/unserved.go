@@ -14,8 +14,8 @@ const (
 	maxUnserved = 100
 )
 
-// unserved remembers the groups or transactional ids whose clients were refused, because the finalized metadata.version does not
-// support their protocol. The zero value is empty.
+// unserved remembers the groups or transactional ids whose clients were refused, because the finalized metadata.version or
+// feature levels do not support their protocol. The zero value is empty.
 type unserved struct {
 	mu     sync.Mutex
 	latest map[string]time.Time

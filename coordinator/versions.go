@@ -96,7 +96,7 @@ func (n *Node) checkServed(req group.Request) error {
 }
 
 // Unserved returns the groups and transactional ids whose clients were refused recently, because the finalized metadata.version
-// does not support their protocol.
+// or feature levels do not support their protocol.
 func (n *Node) Unserved() (groups, ids []string) {
 	return n.unservedGroups.names(n.Versions.CheckConsumerGroups() == nil),
 		n.unservedIDs.names(n.Versions.Finalized().Writes().Transaction != metadataversion.None)

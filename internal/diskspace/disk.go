@@ -174,8 +174,8 @@ func (d *Disk) update() {
 	if total == 0 {
 		free = 32 * reserve // only failed writes can show that such a disk is full
 	}
-	// The reserve's file takes at most half of the available space, to leave room for other programs. On a disk with much free
-	// space, the file only needs to be large enough for a start of kcoord.
+	// A new file takes at most half of the available space, to leave room for other programs. On a disk with much free
+	// space, the file only needs to be large enough for a start of kcoord. A file that has shrunk grows back to its earlier size.
 	want := min(reserve, (free+held)/2)
 	if free > 16*reserve {
 		want = reserve / 4

@@ -12,7 +12,7 @@ import (
 // verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.
 //
 // More waiting would add no replica. So verdict returns a refusal for partitions that the restart may stop, unless the operator
-// allows their topics. It only lists partitions with one replica, because their outage is intended.
+// allows their topics. Partitions with one replica are listed but cause no refusal, because their outage is intended.
 func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	var lines, refused []string
 	for _, risk := range []struct {
