@@ -112,8 +112,8 @@ func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int
 
 var errClusterUnknown = fmt.Errorf("%w: the client expects a certain cluster, and no broker has named its cluster yet", proxy.ErrBroker)
 
-// isBroker reports whether the client has connected to the address of the broker with this id. A sidecar serves only
-// the broker with the id sidecarNode. If that id is negative, it is unknown, and isBroker returns true.
+// isBroker reports whether the client has connected to the address of the broker with this id. sidecarNode is the id of the
+// broker behind a sidecar. If kcoord does not know which broker the port stands for (a negative id), isBroker returns true.
 func (c *conn) isBroker(id, sidecarNode int32) bool {
 	node := sidecarNode
 	if c.port.listener.Gateway != nil {
@@ -170,7 +170,7 @@ func (c *conn) announcement() *announcement {
 	return a
 }
 
-// announcedAPIs returns the dispatch table as the client's port serves it. The broker's versions may be nil.
+// announcedAPIs returns the entries of the dispatch table that the client's port serves. The argument broker may be nil.
 func (c *conn) announcedAPIs(broker *kmsg.ApiVersionsResponse) []call.API {
 	apis := slices.Clone(c.srv.apis)
 	if !c.forwardsOpaque() {
@@ -219,11 +219,12 @@ func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err er
 	return out
 }
 
-// newAnnouncement combines the APIs that kcoord serves with those of the broker. brokerResponse is nil until the broker
-// has answered.
+// newAnnouncement combines the APIs that kcoord serves with those of the broker. brokerResponse is nil until the broker has
+// answered.
 //
-// The versions depend on no feature and no setting. A client takes the features from one connection and the versions
-// from each. With transaction version 2 and Produce 11, its records would not be part of its transaction.
+// The announced versions must not depend on a feature or a setting. A client reads the features on one connection, but the
+// versions on each connection. If it combined transaction version 2 with Produce 11, its records would not be part of its
+// transaction.
 func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) *announcement {
 	a := &announcement{brokerResponse: brokerResponse, resp: kmsg.NewApiVersionsResponse()}
 	for i := range apis {
@@ -248,8 +249,8 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) 
 	return a
 }
 
-// addOldLeaderEpochs announces OffsetForLeaderEpoch from version 0. The embedded broker serves version 2, to which
-// kcoord translates the earlier ones, but does not announce it.
+// addOldLeaderEpochs announces OffsetForLeaderEpoch from version 0. kcoord translates versions 0 and 1 to version 2, which the
+// embedded broker serves but does not announce.
 func (a *announcement) addOldLeaderEpochs() {
 	for i := range a.resp.ApiKeys {
 		if v := &a.resp.ApiKeys[i]; v.ApiKey == int16(kmsg.OffsetForLeaderEpoch) {

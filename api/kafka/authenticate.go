@@ -43,11 +43,11 @@ func (c *conn) secure() error {
 	return nil
 }
 
-// loginRequests is the broker of a SASL session.
+// loginRequests is the access.Broker through which a SASL session sends its requests.
 type loginRequests struct{ c *conn }
 
-// Ask implements access.Broker. The session confirms a login with Metadata. Ask keeps the cluster id of that response,
-// so that checkBrokerAfterLogin needs no second Metadata request. The check of a node id still needs its own request.
+// Ask implements access.Broker. The session confirms a login with a Metadata request. Ask keeps the cluster id from the response,
+// so that checkBrokerAfterLogin need not send Metadata again. Checking the broker's node id still needs a separate request.
 func (l loginRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	resp, err := ownRequests{l.c, "kcoord"}.Ask(req)
 	if m, is := resp.(*kmsg.MetadataResponse); is {

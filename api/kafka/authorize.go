@@ -34,7 +34,7 @@ func (c *conn) ignoresACLs() bool {
 	return !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded
 }
 
-// forgetRights empties the connection's cache of rights, also at the leader.
+// forgetRights empties the connection's cache of rights. If the connection is relayed, the quorum's leader empties its cache too.
 func (c *conn) forgetRights() {
 	c.rights = access.Cache{}
 	c.relaying.logins++

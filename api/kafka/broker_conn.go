@@ -141,8 +141,8 @@ func (s *Server) dialFor(ctx context.Context, p *port, node int32, client *x509.
 	return s.o.Upstream.DialClient(ctx, node, nil)
 }
 
-// checkBrokerAfterLogin runs before the first request of an authenticated client. It also precedes requests for the
-// coordinator, because a login at another cluster proves nothing.
+// checkBrokerAfterLogin checks the broker's identity before the first request of an authenticated client. It runs even if kcoord
+// handles that request itself, because a login at another cluster proves nothing.
 func (c *conn) checkBrokerAfterLogin() error {
 	ask := func(req kmsg.Request) (kmsg.Response, error) {
 		if id := c.loginCluster.Load(); id != nil && req.Key() == kmsg.Metadata.Int16() {
@@ -165,8 +165,8 @@ func (c *conn) suspectBroker() {
 	}
 }
 
-// brokerDown returns why the broker of the client's port is considered down. It returns nil for a port that clients need
-// to reach the coordinator: a gateway's own port, and a sidecar that coordinates.
+// brokerDown returns why the broker of the client's port is considered down, or nil. It always returns nil at the ports through
+// which clients reach the coordinator: a gateway's own port, and the port of a sidecar that coordinates.
 func (c *conn) brokerDown() error {
 	up := c.srv.o.Upstream
 	if n := up.Node(c.port.node); n != nil {
@@ -178,10 +178,12 @@ func (c *conn) brokerDown() error {
 	return nil
 }
 
-// checkBrokerIsUp returns an error if the client's port stands for a dead broker. Clients consider a broker ready once it
-// has answered ApiVersions. Producers would then use up their retries, instead of waiting for a new leader.
+// checkBrokerIsUp returns an error if the client's port stands for a dead broker. Clients consider a broker ready once it has
+// answered ApiVersions. If kcoord answered for a dead broker, producers would use up their retries instead of waiting for a new
+// partition leader.
 //
-// The client's own connection decides, because kcoord's account may fail where clients do not.
+// The broker counts as dead only if the client's own connection to it fails, because kcoord's account may fail where clients do
+// not.
 func (c *conn) checkBrokerIsUp() error {
 	up := c.srv.o.Upstream
 	if c.brokerDown() == nil && (c.port.node < 0 || slices.Contains(up.Live(), c.port.node)) {
@@ -197,9 +199,9 @@ func (c *conn) checkBrokerIsUp() error {
 // maxProducePause makes ten retries last as long as the default delivery.timeout.ms of Java's producer.
 const maxProducePause = 12 * time.Second
 
-// pauseProducer delays closing the connection of a Produce that has not reached the broker, until the broker is back. A
-// single sidecar cannot look dead, because it is also the coordinator. Without this pause, producers would use up their
-// retries while the broker restarts.
+// pauseProducer waits for the broker to return before kcoord closes a connection whose Produce could not be forwarded. Otherwise
+// producers would use up their retries while the broker restarts. A single sidecar cannot refuse connections like a dead broker,
+// because it is also the coordinator.
 func (c *conn) pauseProducer() {
 	up := c.srv.o.Upstream
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {
@@ -218,8 +220,8 @@ func (c *conn) pauseProducer() {
 	}
 }
 
-// tellSoftware keeps the client's software for the connection to the broker. If that connection is already open, it
-// tells the broker now.
+// tellSoftware stores the client's software name and version, so that kcoord can pass them on when it connects to the broker. If
+// that connection is already open, it passes them on now.
 func (c *conn) tellSoftware(req *kmsg.ApiVersionsRequest) error {
 	software := upstream.Software{Name: req.ClientSoftwareName, Version: req.ClientSoftwareVersion}
 	if software.Name == "" || software == c.software || len(software.Name)+len(software.Version) > maxSoftwareBytes {
@@ -247,7 +249,7 @@ func (c *conn) scheduleKeepAlive() {
 	}
 }
 
-// keepAliveLater leaves a third of the broker's limit for idle connections between two pings.
+// keepAliveLater schedules the next ping, so that pings are a third of the broker's idle timeout apart.
 func (c *conn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
 		delay := max(c.srv.limits.Load().BrokerMaxIdle/3-time.Since(c.keptAliveAt), keepAliveDelay)
@@ -267,7 +269,8 @@ func (c *conn) keepAlive(clientID string) {
 
 // pingBroker sends a request whose response the client does not see.
 //
-// It sends nothing behind a forwarded request: the broker might read it only after the SASL session has expired.
+// It sends nothing while a forwarded request is in flight, because the broker might read the ping only after the SASL session has
+// expired.
 func (c *conn) pingBroker(clientID string) {
 	c.mu.Lock()
 	broker, greeting, isQuiet := c.broker, c.greeting, c.forwarded == 0 && !c.isTranslating() && !c.passing

@@ -33,8 +33,8 @@ func (s *Server) OldClients() *clients.Registry { return &s.oldClients }
 // isIdentified reports whether conn.client is set. All goroutines except the reader must hold mu.
 func (c *conn) isIdentified() bool { return c.client.Connections > 0 }
 
-// identify reads the client id of a connection's first request or of an old request. It returns errDenied if the client
-// must not send the request.
+// identify reads the client id from a connection's first request, and from each request in a version that Kafka 4 removed. It
+// returns errDenied if the client must not send the request.
 func (c *conn) identify(a *call.API, h *wire.Header) error {
 	b, err := c.in.Peek(h.Size)
 	if err != nil {
@@ -73,7 +73,8 @@ func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
 // oldOutcome applies the policy for old clients to the latest client id. Only the reader may call it.
 func (c *conn) oldOutcome() clients.Outcome { return c.srv.limits.Load().OldClients.Decide(c.clientID) }
 
-// admitOld counts an old request, and returns errDenied if the policy denies it.
+// admitOld counts a request in a version that Kafka 4 removed. It returns errDenied if the policy for old clients denies the
+// request.
 func (c *conn) admitOld(a *call.API, version int16) error {
 	outcome := c.oldOutcome()
 	req := clients.OldRequest{Client: clients.Client{ID: c.clientID, Host: c.host}, API: c.srv.m.apis[a.Key].name, Version: version}

@@ -21,7 +21,7 @@ type closeReason struct {
 	isRetriable bool // a new connection can succeed, so the client gets a reset if it needs one to try again
 }
 
-// closeReasons has all reasons. An error can wrap several, and the first one counts.
+// closeReasons lists all reasons for closing a connection. If an error wraps several of them, the first one in this list applies.
 var closeReasons = []closeReason{
 	{err: errClientGone, level: zerolog.Disabled},
 	{err: errDrained, label: "shutdown", level: zerolog.Disabled, isRetriable: true},

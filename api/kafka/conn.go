@@ -277,9 +277,9 @@ func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements in
 	return nil
 }
 
-// drain closes the connection after the requests in flight were answered. Parked requests get an error at once, and the
-// client sends them again when it has found the next coordinator. If the handler of a call is still running,
-// conn.handled finishes that call. A Fetch that waits for records gets no response.
+// drain closes the connection once the requests in flight are answered. Parked requests get an error at once, and the client
+// sends them again when it has found the next coordinator. If the handler of a call is still running, conn.handled finishes that
+// call. A Fetch that waits for records gets no response.
 func (c *conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -299,10 +299,11 @@ func (c *conn) drain() {
 }
 
 const (
-	// maxUnsent is near the default size of a broker's send buffer. Without it, Linux keeps up to 4 MiB for a client that stops
-	// reading, and a cgroup counts that memory.
+	// maxUnsent limits the unsent bytes in a client's socket, to about the default size of a broker's send buffer. Without this
+	// limit, Linux keeps up to 4 MiB for a client that stops reading, and a cgroup counts that memory.
 	maxUnsent = 128 << 10
-	// kernelsLimit replaces maxUnsent where a write has a time limit. More responses then fit into the socket, and do not wait for the client.
+	// kernelsLimit restores the kernel's own limit in place of maxUnsent, for writes that have a deadline. More responses then
+	// fit into the socket, so the write need not wait for the client.
 	kernelsLimit = 0
 )
 

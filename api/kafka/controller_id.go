@@ -9,10 +9,10 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// Admin clients send UpdateFeatures to the controller in Metadata, which is a random broker. Most brokers have no sidecar
-// beside coordinator brokers, so the request would miss kcoord's guard against downgrades. Therefore a sidecar names its
-// own broker to a client that asks only for the brokers. With ZooKeeper, the id stays, because only the real controller
-// creates topics. Such a cluster has no metadata.version.
+// Admin clients send UpdateFeatures to the controller that Metadata names, which is a random broker. In a cluster with
+// coordinator brokers, most brokers have no sidecar, so the request would bypass kcoord's guard against downgrades. Therefore a
+// sidecar names its own broker as the controller if a Metadata request asks for no topics. With ZooKeeper, the sidecar leaves the
+// controller's id unchanged, because only the real controller creates topics. Such a cluster has no metadata.version.
 
 // brokersOnly replaces the Metadata entry of the dispatch table for a request that asks only for the brokers.
 var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}
@@ -20,7 +20,7 @@ var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: on
 // maxBrokersOnlyBytes is enough for the fields of a Metadata request without topics.
 const maxBrokersOnlyBytes = 16
 
-// isBrokersOnly reports whether a request of n bytes is for brokersOnly.
+// isBrokersOnly reports whether a request of n bytes is a Metadata request without topics that brokersOnly must handle.
 func (c *conn) isBrokersOnly(a *call.API, h *wire.Header, n int) (bool, error) {
 	if a.Key != kmsg.Metadata || h.Version < 4 || n > min(h.Size+maxBrokersOnlyBytes, freeElements) || !c.srv.hasDataBrokers() {
 		return false, nil

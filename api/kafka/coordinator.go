@@ -22,8 +22,8 @@ import (
 	"github.com/kcoord/kcoord/internal/peer/nodekey"
 )
 
-// Coordinator handles requests about groups, and knows the owners of names. It calls the function reply exactly once, from
-// any goroutine. The function does not block.
+// Coordinator handles requests about groups, and knows whether kcoord or the broker owns a group or transactional id. It calls
+// the function reply exactly once, from any goroutine. That function does not block.
 type Coordinator interface {
 	// Group sends a request to the shard of its group.
 	Group(req group.Request, reply func(group.Response, error))
@@ -80,7 +80,7 @@ func (c *conn) Owns(name entity.Name) bool {
 	return role.Node.Has(name) && !c.belongsElsewhere(name)
 }
 
-// ownerSource is a Node or a Leader.
+// ownerSource tells who owns groups and transactional ids. It is a Node or a Leader.
 type ownerSource interface {
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
 }
@@ -93,7 +93,8 @@ func (r *Role) ownerSource() ownerSource {
 	return r.Leader
 }
 
-// Owners implements call.Ownership. If there is no leader to ask, the handlers of kcoord's own names send the error.
+// Owners implements call.Ownership. If there is no leader to ask, it names kcoord as the owner of everything, so that kcoord's
+// handlers send the error.
 func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	source := c.srv.latestRole().ownerSource()
 	if source == nil || len(questions) == 0 {
@@ -112,8 +113,8 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	return answers
 }
 
-// lookUpHidden asks on the client's connection for the names that kcoord's account may not describe, and changes their
-// answers. It also asks for those that were new a while ago.
+// lookUpHidden looks up the groups or transactional ids that kcoord's account may not describe, and updates their answers. It
+// uses the client's own connection to the broker. It also looks up those that an earlier lookup has found to be new.
 func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []call.Question, answers []ownership.Answer) {
 	var hidden []int
 	var ids []string
@@ -179,7 +180,8 @@ func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[strin
 	return findings
 }
 
-// confirmCoordinator fails if the broker that claims to coordinate a name on the client's connection may be deposed.
+// confirmCoordinator asks the client's broker for the coordinator of a group or transactional id. It fails if the other brokers
+// do not confirm that coordinator, which may then be deposed.
 func (c *conn) confirmCoordinator(name entity.Name) error {
 	req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}}
 	found, err := req.RequestWith(c.Context(), cluster.RequestorFunc(c.askNewest))
@@ -206,8 +208,8 @@ func (c *conn) confirmCoordinator(name entity.Name) error {
 	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
 }
 
-// openWitnesses returns a client of all brokers. A follower needs it, because it has no coordinator.Node.
-// Shutdown closes it.
+// openWitnesses returns a client for asking all brokers to confirm a coordinator. A follower needs its own, because it has no
+// coordinator.Node. Shutdown closes the client.
 func (s *Server) openWitnesses() (*cluster.Client, error) {
 	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
 	if err != nil {
@@ -217,8 +219,8 @@ func (s *Server) openWitnesses() (*cluster.Client, error) {
 	return cluster.New(ordinarySender{client}), nil
 }
 
-// ordinarySender is a cluster.Sender that other sidecars treat as an ordinary client. They would refuse the key of an
-// observer.
+// ordinarySender is a cluster.Sender that sends no node key, so other sidecars treat it as an ordinary client. They would refuse
+// the key if this node is only an observer in the quorum.
 type ordinarySender struct{ client *kgo.Client }
 
 func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
@@ -266,8 +268,8 @@ func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Respons
 	return resp, err
 }
 
-// ListsBroker implements call.Ownership. A follower lists its broker itself. In a quorum of gateways, clients ask the
-// leader's own port in addition to the brokers' ports, so it must not repeat their names.
+// ListsBroker implements call.Ownership. A follower lists its broker's groups and transactional ids itself. In a quorum of
+// gateways, the leader's own port leaves them out, because clients also ask the brokers' ports and would see them twice.
 func (c *conn) ListsBroker() bool {
 	hasOwners := c.srv.latestRole().ownerSource() != nil
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
@@ -292,9 +294,9 @@ func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Resp
 	return resp, nil
 }
 
-// isForBrokerItself reports whether another node of the quorum has sent the current request to the broker behind this
-// sidecar. A connection without a key is an ordinary client, with any client id. One with an unknown key is refused,
-// because its sender would take kcoord's answers for the broker's.
+// isForBrokerItself reports whether another node of the quorum has sent the current request to the broker behind this sidecar.
+// Nodes prove themselves with a key: see package nodekey. A connection without a key is an ordinary client, whatever its client
+// id. A connection with an unknown key is refused, because its sender would mistake kcoord's answers for the broker's.
 func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
 	if c.clientID != cluster.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {
 		return false, nil

@@ -56,8 +56,8 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 	}
 }
 
-// mayRefuse reports whether a port can stand for a dead broker. A gateway's own port and a single sidecar are also the coordinator,
-// so they stay open unless the broker may need the port.
+// mayRefuse reports whether a port may refuse connections while its broker is dead. A gateway's own port and a single sidecar
+// stay open, because they are also the coordinator. The exception is a port that the broker may need for itself.
 func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0
@@ -65,8 +65,9 @@ func (s *Server) mayRefuse(p *port) bool {
 	return s.o.Quorum != nil || p.listener.MayTakePort != nil
 }
 
-// isFollowerWithoutBroker reports whether a sidecar's port must refuse connections. After a failed refresh it tries to connect like
-// a client, because the broker may be back by now, and because kcoord's account may use another listener.
+// isFollowerWithoutBroker reports whether this sidecar is a follower that cannot reach its broker, so that its port must refuse
+// connections. After a failed refresh, it tries to connect like a client: the broker may be back by now, and kcoord's account may
+// use another listener.
 func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
 	isFollower := func() bool { return s.o.Quorum.Role().Node == nil }
 	if !isFollower() || !isDialError(s.o.Upstream.Down()) || time.Since(p.reachedAt) < reachedFor {
@@ -88,9 +89,9 @@ func isDialError(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// isDead reports whether the result of a broker's check means that its port must refuse connections. Clients may still
-// succeed if the broker is only slow, or refuses only kcoord's account. If another broker has the address, they must
-// connect to learn that.
+// isDead reports whether the error of a broker's check means that its port must refuse connections. The port stays open if the
+// broker is only slow or refuses only kcoord's account, because clients may still succeed. It also stays open if another broker
+// has taken the address, because clients must connect to learn that.
 func isDead(down error) bool {
 	_, isLogin := errors.AsType[*upstream.LoginError](down)
 	op, ok := errors.AsType[*net.OpError](down)

@@ -9,13 +9,14 @@ import (
 )
 
 const (
-	// maxDials is below the default of a broker's socket.listen.backlog.size, which is 50.
+	// maxDials limits the dials that run at the same time. It is below the default of a broker's socket.listen.backlog.size,
+	// which is 50.
 	maxDials = 32
-	// slowDial is the time after which a dial no longer counts. Its broker may be dead, and the next dial may choose another one.
-	// A much shorter time would lift the limit on a busy machine.
+	// slowDial is the time after which a dial no longer counts against maxDials. Its broker may be dead, and the next dial may
+	// choose another one. With a much shorter time, maxDials would have no effect on a busy machine.
 	slowDial = time.Second
-	// distantDial replaces slowDial if the broker has never answered within this time. Dials then spend their time in the
-	// network, and not in the broker's backlog.
+	// distantDial replaces slowDial if no answer of the broker has ever taken less than distantDial. Dials to such a distant
+	// broker spend their time in the network, and not in the broker's backlog.
 	distantDial = 20 * time.Millisecond
 	// maxDialWait keeps the queue from filling up with clients that have given up.
 	maxDialWait = 10 * time.Second

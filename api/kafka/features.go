@@ -23,8 +23,8 @@ type Versions interface {
 // meansCluster reports whether clients see and change the cluster's features. Otherwise they see kcoord's own.
 func (s *Server) meansCluster() bool { return s.o.Features != nil && s.o.Features.MeansCluster() }
 
-// addClusterFeatures adds the broker's features. Clients choose their protocol by transaction.version, so they see
-// level 2 only if kcoord serves it. The levels 0 and 1 have the same protocol. The epoch is as in addFeatures.
+// addClusterFeatures adds the broker's features to the response. Clients choose their protocol by transaction.version, so they
+// see level 2 only if kcoord serves it. Levels 0 and 1 have the same protocol. The features' epoch is a sum, as in addFeatures.
 func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
 	broker := a.brokerResponse
 	if broker == nil || broker.FinalizedFeaturesEpoch < 0 {
@@ -40,9 +40,10 @@ func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
 	}
 }
 
-// isOwnFeature reports whether kcoord decides a feature's level, if clients see kcoord's own features. These are the
-// features of the coordinator's records and protocols. Features of KRaft belong to the broker if it has them. An
-// embedded broker has none. Any other broker decides the features of share groups and streams groups.
+// isOwnFeature reports whether kcoord, rather than the broker, decides a feature's level. It applies when clients see kcoord's
+// own features. kcoord decides the features of the coordinator's records and protocols. The broker decides the features of KRaft
+// if it has them, which an embedded broker never does. The broker also decides the features of share groups and streams groups,
+// unless it is embedded.
 func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 	switch f {
 	case metadataversion.ShareVersion, metadataversion.StreamsVersion:
@@ -106,8 +107,8 @@ func isOfBrokerGroups(name string) bool {
 	return name == metadataversion.ShareVersion.String() || name == metadataversion.StreamsVersion.String()
 }
 
-// addFeature adds a supported feature, and its finalized level. As in Kafka, the response has no finalized level for
-// level 0, nor for a metadata.version without a feature level.
+// addFeature adds a supported feature and its finalized level. As in Kafka, the response leaves out the finalized level if it is
+// 0, or if it is a metadata.version that has no feature level.
 func (a *announcement) addFeature(name string, lowest, highest, level int16) {
 	s := kmsg.NewApiVersionsResponseSupportedFeature()
 	s.Name, s.MinVersion, s.MaxVersion = name, lowest, highest
@@ -128,9 +129,9 @@ func (s *Server) transactionVersion(f *upgrade.Finalized) int16 {
 	return min(f.Levels[metadataversion.TransactionVersion], s.o.TransactionVersion)
 }
 
-// announcedTransactionVersion returns the transaction.version that clients see. They use it for the broker's
-// transactional ids too. Kafka serves transaction version 2 at level 1, but at level 0 such a transaction blocks its id.
-// So clients see 1 then. Running producers can still use version 2 with kcoord's ids.
+// announcedTransactionVersion returns the transaction.version that clients see. Clients also use this level for the transactional
+// ids that the broker owns. A broker at level 1 still serves transaction version 2, but at level 0 such a transaction blocks its
+// id. So clients see at most level 1 if the broker is at level 0. Running producers can still use version 2 with kcoord's ids.
 func (s *Server) announcedTransactionVersion(f *upgrade.Finalized, broker *kmsg.ApiVersionsResponse) int16 {
 	own := s.transactionVersion(f)
 	if broker == nil || s.o.Embedded {

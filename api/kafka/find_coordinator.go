@@ -25,11 +25,11 @@ const (
 	shareCoordinator       = 2
 )
 
-// findCoordinator handles FindCoordinator requests. The broker locates the groups and transactional ids that it owns.
-// It also locates the state of share groups, unless it is embedded. For unknown types the response is INVALID_REQUEST.
+// findCoordinator handles FindCoordinator requests. The broker locates the groups and transactional ids that it owns. It also
+// locates the state of share groups, unless it is embedded. For unknown types the response is INVALID_REQUEST.
 //
-// For kcoord's own names, the response has the node id of the broker that the client knows at this address. While that
-// id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
+// For the groups and transactional ids that kcoord owns, the response names the node id of the broker that the client knows at
+// this address. While that id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
 func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version = k.Version
@@ -103,7 +103,7 @@ func unavailable(k *call.Call, key string) foundCoordinator {
 	return noCoordinator(key, code, coordinatorMessage(k, groupCoordinator, code))
 }
 
-// passKeys returns the broker's answers for the keys that it owns.
+// passKeys returns the broker's FindCoordinator results for the groups or transactional ids that the broker owns.
 func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
 	kind := entity.Group
 	switch typ := req.CoordinatorType; {
@@ -119,7 +119,8 @@ func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[stri
 		func(f *foundCoordinator) string { return f.Key })
 }
 
-// passShareKeys returns the broker's answers for partitions of share groups. Brokers ask for these through their sidecars.
+// passShareKeys returns the broker's FindCoordinator results for partitions of share groups. These requests come from brokers,
+// through their sidecars.
 func (c *conn) passShareKeys(k *call.Call, keys []string) map[string]call.Part {
 	parts := make(map[string]call.Part, len(keys))
 	for _, key := range keys {
@@ -223,9 +224,9 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 	return 0, func(string) nodeAddress { return at }
 }
 
-// agreeWithDataBrokers changes locate so that it returns the same coordinator as the brokers without a sidecar do. A producer
-// that alternates between two coordinators would be fenced. A key keeps its address if those brokers return no coordinator, or
-// one that has no sidecar.
+// agreeWithDataBrokers wraps locate so that it returns the same coordinator as the brokers without a sidecar do. Otherwise a
+// producer could alternate between two coordinators, and would be fenced. The result of locate stays in effect if those brokers
+// name no coordinator for a key, or name a broker without a sidecar.
 func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
 	if c.srv.o.Quorum == nil || !c.srv.hasDataBrokers() || len(keys) == 0 {
 		return locate
@@ -313,8 +314,8 @@ func coordinatorNode(ids []int32, key string) int32 {
 	return slices.MaxFunc(ids, func(a, b int32) int { return cmp.Compare(weight(a), weight(b)) })
 }
 
-// Unlisted implements call.Conn. Clients ask each broker in Metadata, and expect each key from its coordinator only.
-// kcoord's own port is not among these brokers, so it lists all keys.
+// Unlisted implements call.Conn. Clients ask each broker in Metadata for its groups or transactional ids, and expect each one
+// only from its coordinator. kcoord's own port is not among these brokers, so it lists all of them.
 func (c *conn) Unlisted() func(key string) bool {
 	switch {
 	case c.port.node < 0:

@@ -139,8 +139,8 @@ func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 	return 0, 0, kerr.UnsupportedVersion
 }
 
-// Forward implements call.Broker. As for other forwarded requests, only the limit for idle connections ends the wait.
-// A shutdown ends it if the broker may have parked the request.
+// Forward implements call.Broker. As for other forwarded requests, the wait has no timeout apart from the one for idle
+// connections. A shutdown also ends the wait if the broker may have parked the request.
 func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
 	if c.origin != nil {
 		return originBroker{c.origin, relay.Pass}.Ask(req)
@@ -165,7 +165,8 @@ func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
-// beginPassing returns false if a shutdown would have to wait for a parked request.
+// beginPassing marks the connection as passing a request through to the broker. It returns false during a shutdown if the broker
+// may park the request, because the shutdown would have to wait for it.
 func (c *conn) beginPassing() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -238,9 +239,9 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 	return true
 }
 
-// markArrived marks the broker's response to k as ready. It reports whether the caller must run the writer. The
-// goroutine that reads the broker has to wait for this response anyway, and waking another one would cost more than a
-// short response.
+// markArrived marks the broker's response to k as ready, and reports whether the caller must run the writer itself. The caller is
+// the goroutine that reads from the broker, and has to wait for this response anyway. Waking another goroutine would cost more
+// than writing a short response.
 func (c *conn) markArrived(k *slot) (writeNow bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -293,9 +294,9 @@ func (c *conn) BrokerLost(err error) {
 	c.loseWrites() // do not leave this to conn.finish, which waits for the client to read its responses
 }
 
-// outlivesBroker reports whether the connection stays open when it loses an idle broker. A gateway's own port stands for no
-// broker, so its next request can go to another one. A SASL login cannot follow, because only the client can repeat it. So a client
-// with a login must connect again if kcoord needs the broker to check its rights.
+// outlivesBroker reports whether the client's connection stays open when its idle connection to the broker ends. A gateway's own
+// port is not tied to one broker, so the next request can go to another broker. But only the client can repeat a SASL login
+// there. So a client with a login must connect again if kcoord needs the broker to check its rights.
 func (c *conn) outlivesBroker() bool {
 	return c.isAtOwnPort() && (c.session == nil || c.session.IsAuthenticated() && !c.Authorizes())
 }

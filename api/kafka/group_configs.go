@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// maxSearchedBytes limits the requests that kcoord searches for groups or voters. The periodic refresh finds the
-// changes of larger ones.
+// maxSearchedBytes is the size of the largest request in which kcoord looks for the settings of groups or voters. If a larger
+// request changes a group's settings, the periodic refresh finds the change.
 const maxSearchedBytes = 256 << 10
 
 // alteredGroups returns the groups whose settings a request of n bytes changes. It does not consume the request, and

@@ -16,8 +16,8 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// hostLimits has the rights that a client lacks at its own address, although the broker may grant them at kcoord's. The node that
-// has the client's socket checks each request before it handles, forwards or relays it.
+// hostLimits holds the rights that ACLs withhold from a client at its own address, although the broker may grant them at kcoord's
+// address. The node that the client is connected to checks each request before it handles, forwards or relays it.
 type hostLimits struct {
 	*hostacl.Limits // nil for most clients
 
@@ -137,8 +137,8 @@ func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
 	return names, nil
 }
 
-// checkSession keeps a client from reading topics that are listed in its fetch session at the broker, but not in the request.
-// Clients open a new session after a closed connection.
+// checkSession keeps a client from reading topics through a fetch session. The broker remembers a session's topics, so the
+// request does not list them for kcoord to check. An error closes the connection, and the client then opens a new session.
 func (l *hostLimits) checkSession(req kmsg.Request, body []byte) error {
 	if !l.Restricts(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead) {
 		return nil

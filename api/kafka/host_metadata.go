@@ -22,7 +22,7 @@ func (l *hostLimits) hides(topic *string) bool {
 	return topic != nil && l.Denies(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationDescribe, *topic)
 }
 
-// filterMetadata answers as the broker would at the client's address.
+// filterMetadata answers a Metadata request as the broker would if it saw the client's own address.
 func (c *conn) filterMetadata(k *call.Call, body []byte) error {
 	req := &kmsg.MetadataRequest{Version: k.Version}
 	if err := wire.DecodeRequest(req, body); err != nil {
@@ -57,7 +57,8 @@ func (c *conn) filterMetadata(k *call.Call, body []byte) error {
 	return nil
 }
 
-// deniedTopic keeps only the name or the id, whichever the client has sent.
+// deniedTopic returns TOPIC_AUTHORIZATION_FAILED for a topic. The result has only the name or the id, whichever the client has
+// sent.
 func deniedTopic(t kmsg.MetadataResponseTopic, byID bool) kmsg.MetadataResponseTopic {
 	denied := kmsg.NewMetadataResponseTopic()
 	denied.ErrorCode = kerr.TopicAuthorizationFailed.Code

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// The window of each connection limits small requests. Large requests have a common limit for all connections.
-// Otherwise a few clients could fill the memory.
+// Small requests are limited only by each connection's window of requests in flight. Large requests also share one limit across
+// all connections, because otherwise a few clients could fill the memory.
 const (
 	// freeElements is how many array elements a request can have before they count against the limits. An element and
 	// its part of the response take up to 900 bytes, even if the element has only one byte in the request.

@@ -22,8 +22,9 @@ type Listener struct {
 	Advertised string
 	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
-	// MayTakePort is nil unless a sidecar shares its port with its broker. It returns true if the broker listens where Dial
-	// connects, and if the listener is as strict as the broker's. A broker that is down may need the port at its next start.
+	// MayTakePort is nil unless a sidecar shares its port with its broker. It reports whether the sidecar may listen on the port.
+	// For that, the broker must listen where Dial connects, and the sidecar's listener must be as strict as the broker's. The
+	// sidecar leaves the port free while the broker is down, because the broker may need it at its next start.
 	MayTakePort func() bool
 
 	TLS       *ssl.Stores // nil: connections are not encrypted

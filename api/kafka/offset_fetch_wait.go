@@ -20,12 +20,14 @@ import (
 //	later librdkafka        reads nothing until its next assignment; from 2.0, it repeats after the first of the three errors
 //	sarama, kafkajs         give up after a few attempts
 //
-// This file sees each OffsetFetch's outcome on the client's own connection, whether a shard, the broker or the leader has decided it.
-// While the coordinator loads, it repeats the request itself for a short time. Then it refuses the request in a form that the
-// client does not mistake for an answer. Requests for several groups or for all offsets come from tools, and stay as they are.
+// The code in this file checks the outcome of each OffsetFetch on the client's own connection, whether a shard, the broker or
+// the leader has answered it. While the coordinator loads, kcoord repeats the request itself for a short time. Then it refuses
+// the request in a form that the client does not mistake for an answer. Requests for several groups or for all offsets come
+// from tools, and stay as they are.
 
 const (
-	// maxFetchWait is half of Kafka's shortest session by default. Some libraries send no heartbeat while they wait for a response.
+	// maxFetchWait limits how long kcoord repeats an OffsetFetch. It is half of Kafka's default minimum session timeout, because
+	// some libraries send no heartbeat while they wait for a response.
 	maxFetchWait = 3 * time.Second
 	// fetchBackoff is the default retry.backoff.ms of Kafka's clients.
 	fetchBackoff = 100 * time.Millisecond
@@ -63,7 +65,7 @@ func (f waitingFetch) handle(_ *call.Call, _ []byte) error {
 		if code == 0 || len(asked) != 1 || len(asked[0].Topics) == 0 {
 			return nil
 		}
-		// Only a coordinator that loads is worth a wait. After the other errors, the client may have to ask another node.
+		// Wait only for a coordinator that is loading. After the other errors, the client may have to ask another node.
 		if code != kerr.CoordinatorLoadInProgress.Code || !f.backOff(deadline) {
 			f.refuse(&asked[0], code, weight)
 			return nil
@@ -72,7 +74,8 @@ func (f waitingFetch) handle(_ *call.Call, _ []byte) error {
 	}
 }
 
-// coordinatorError returns the first group's code if it is one of the three errors, or 0. The response may be nil.
+// coordinatorError returns the first group's error code if call.IsCoordinatorError is true for it, and otherwise 0. The response
+// may be nil.
 func (f waitingFetch) coordinatorError(response kmsg.Response) int16 {
 	resp, _ := response.(*kmsg.OffsetFetchResponse)
 	if relayed, ok := response.(*encodedResponse); ok {
@@ -111,7 +114,8 @@ func (f waitingFetch) askedGroups(body []byte) []kmsg.OffsetFetchRequestGroup {
 	return []kmsg.OffsetFetchRequestGroup{g}
 }
 
-// backOff reports whether to repeat the request. The wait ends when another request arrives, because that may be a heartbeat.
+// backOff pauses, and reports whether to repeat the request. It returns false once another request has arrived, because that may
+// be a heartbeat, which must not wait.
 func (f waitingFetch) backOff(deadline time.Time) bool {
 	if !time.Now().Before(deadline) || f.c.in.HasArrivedAfter(f.frameSize) {
 		return false
@@ -136,7 +140,7 @@ func (f waitingFetch) discardReply(weight int) {
 	f.Conn, f.Server, f.Began, f.IsRepeated = c, &c.srv.shared, time.Now(), true
 }
 
-// refuse replaces a response with one of the three errors, if the client may misread it.
+// refuse replaces a response that reports an unavailable coordinator, if the client's library may misread that error.
 func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, weight int) {
 	c := f.c
 	isLibrdkafka := c.workarounds.ShouldHideFetchError(f.Version)
@@ -144,7 +148,8 @@ func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, we
 	case isLibrdkafka && code == kerr.CoordinatorLoadInProgress.Code: // a closed connection would also lose its heartbeats
 		f.resp = offsets.FailedFetch(f.Version, asked, kerr.RequestTimedOut.Code, f.requeueCode())
 	case isLibrdkafka, f.Version == 1:
-		// The call gets no response. The delay lets earlier responses leave, and the heartbeats behind it reach their group.
+		// Close the connection without a response to this call. The delay lets earlier responses reach the client, and lets the
+		// heartbeats behind this request reach their group.
 		f.discardReply(weight)
 		time.AfterFunc(fetchBackoff, func() { c.close(errFetchAgain) })
 	case f.Version < fetchWithGroupError, f.Version >= fetchWithGroups:
@@ -155,8 +160,9 @@ func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, we
 	}
 }
 
-// requeueCode returns an error for the partitions, or 0. librdkafka repeats no request from before a change of its assignment. It
-// asks again only for partitions with STALE_MEMBER_EPOCH, and drops those with other errors.
+// requeueCode returns the partition error that makes librdkafka fetch the offsets again, or 0 if this version has none.
+// librdkafka does not repeat a request that it sent before its assignment changed. It asks again only for partitions with
+// STALE_MEMBER_EPOCH, and drops partitions with other errors.
 func (f waitingFetch) requeueCode() int16 {
 	if f.Version < fetchWithEpoch {
 		return 0

@@ -99,8 +99,9 @@ func mustUnderstand(a *call.API, version int16, clientID []byte) bool {
 	return !a.IsForwarded()
 }
 
-// mayActAsBroker guards the APIs that kcoord does not know. Such an API might write records or change a group, so kcoord never
-// announces it, and clients do not use it. A sender with this right can already end any transaction.
+// mayActAsBroker reports whether the client has CLUSTER_ACTION, which kcoord demands for APIs that it does not know. Such an API
+// might write records or change a group, so kcoord never announces it, and ordinary clients do not use it. A sender with this
+// right gains nothing, because it can already end any transaction.
 func (c *conn) mayActAsBroker() (bool, error) {
 	if !c.Authorizes() {
 		return true, nil
@@ -133,7 +134,8 @@ func (c *conn) forwardEnvelope(a *call.API, h *wire.Header, n int) error {
 	return c.handle(k, refuseEnvelope, nil, n, 0)
 }
 
-// refuseEnvelope answers with an error. After a closed connection, the broker would repeat the request ahead of all others.
+// refuseEnvelope answers an Envelope with an error. If kcoord closed the connection instead, the broker would repeat the request
+// ahead of all others.
 func refuseEnvelope(k *call.Call, _ []byte) error {
 	k.CountError(kerr.InvalidRequest.Code)
 	k.CompleteWith(&kmsg.EnvelopeResponse{ErrorCode: kerr.InvalidRequest.Code})

@@ -114,10 +114,10 @@ func (s *Server) newOrderGuard() *firstbatch.Guard {
 	})
 }
 
-// AwaitResponses is for proxy.Client.
+// AwaitResponses implements proxy.Client.Earlier. It waits until the responses to earlier requests were written.
 func (c *conn) AwaitResponses() { c.flushed() }
 
-// IsTxnAtBroker is for proxy.Client.
+// IsTxnAtBroker implements proxy.Client.Owners. It reports whether the broker owns a transactional id.
 func (c *conn) IsTxnAtBroker(id string) bool {
 	return c.Owners([]call.Question{call.OfTxn(id)})[0].Owner == ownership.Broker
 }
@@ -153,7 +153,8 @@ func (k *slot) takeWriteEnded() func(lost bool) {
 	return ended
 }
 
-// hasWrites reports whether a transaction's shard or the port's gate waits for a Produce that the broker has not answered.
+// hasWrites reports whether the broker has yet to answer a Produce that a transaction's shard or the port's reroute.Gate waits
+// for.
 func (c *conn) hasWrites() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,11 +5,12 @@ import "github.com/kcoord/kcoord/api/kafka/proxy"
 // firstGatewayID is the node id under which clients see node 0 of a quorum of gateways.
 const firstGatewayID = 1_000_000_000
 
-// The aliases of package workarounds follow the voters' ids, so that kcoord and other programs treat them as voters.
+// The node ids that package workarounds uses as aliases come right after the voters' ids, so that kcoord and other programs treat
+// them as voters.
 const firstAliasID, aliasIDs = firstGatewayID + 50_000_000, 20_000_000
 
-// asBroker returns a gateway as a broker without partitions. The ids stay below half of the highest int32, because
-// Java's consumer numbers its connections to coordinators downwards from there.
+// asBroker returns a gateway as a broker without partitions. Its id stays below MaxInt32/2, because Java's consumer derives the
+// ids of its connections to coordinators by counting down from MaxInt32.
 func (p Peer) asBroker() proxy.ExtraBroker {
 	return proxy.ExtraBroker{ID: firstGatewayID + p.Node%50_000_000, Address: p.Address}
 }
@@ -25,7 +26,7 @@ func (c *conn) leaderAddress() (nodeAddress, bool) {
 }
 
 // extraBrokers returns the gateways that Metadata and DescribeCluster list in addition to the brokers. Many clients look up the
-// coordinator's address there. All running voters are listed, so that no id leaves when the leader changes.
+// coordinator's address in that list. It includes all running voters, so that no node id disappears when the leader changes.
 func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
 	q := c.srv.o.Quorum
 	if q == nil || c.port.listener.Gateway == nil {

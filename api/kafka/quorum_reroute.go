@@ -8,7 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
-// needsGate reports whether a request of n bytes may write records twice if its client repeats it at another gateway.
+// needsGate reports whether a request of n bytes must pass the port's reroute.Gate. That applies to a Produce whose records could
+// be written twice if the client repeats it at another gateway.
 func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
 	if a.Key != kmsg.Produce || c.port.gate == nil {
 		return false
@@ -17,7 +18,8 @@ func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
 	return err == nil && to == call.ToBroker
 }
 
-// staysInGate keeps a forwarded Produce in flight until the broker has answered it, or its connection has ended.
+// staysInGate makes the gate count a forwarded Produce as in flight until the broker has answered it, or its connection has
+// ended.
 func (k *slot) staysInGate(gate *reroute.Gate) {
 	gate.Extend()
 	k.c.mu.Lock()

@@ -11,15 +11,16 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// Clients see the own port of each gateway in a quorum as a broker. That port forwards requests to any real broker, so a tool
-// that visits all brokers would count that one twice, or change it by mistake. Therefore the port itself answers the requests
-// about one broker, as a broker without replicas.
+// In a quorum of gateways, clients see each gateway's own port as one more broker. That port forwards requests to any real
+// broker, so a tool that visits all brokers would count that real broker twice, or change it by mistake. Therefore the port
+// itself answers the requests about a single broker, as if it were a broker without replicas.
 //
-// A voter describes the settings of a real broker, as read-only and without those that belong to that broker alone. A change of a
-// voter's settings is forwarded, because a broker refuses to change those of another node id. Of the voters, only the leader lists
-// groups and transactional ids. While the quorum has no majority, dead voters stay in the list of brokers.
+// As its own settings, a voter shows those of a real broker. It marks them read-only, and leaves out those that belong to that
+// broker alone. A change of a voter's settings is forwarded, because a broker refuses to change the settings of another node id.
+// Among the voters, only the leader lists groups and transactional ids. While the quorum has no majority, dead voters stay in the
+// list of brokers.
 
-// voterAPIs override their entries in the dispatch table at such a port.
+// voterAPIs override their entries in the dispatch table at the own port of a gateway in a quorum.
 var voterAPIs = map[kmsg.Key]call.Handler{
 	kmsg.DescribeLogDirs:         call.Decoded(describeNoLogDirs),
 	kmsg.AlterReplicaLogDirs:     call.Decoded(refuseReplicaMoves),
@@ -28,7 +29,8 @@ var voterAPIs = map[kmsg.Key]call.Handler{
 	kmsg.IncrementalAlterConfigs: call.Decoded(deleteNoConfigs),
 }
 
-// asVoter returns the line of the dispatch table with which a voter answers a request of n bytes itself, or nil.
+// asVoter returns a dispatch table entry if this voter must answer a request of n bytes itself instead of forwarding it.
+// Otherwise it returns nil.
 func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
 	if c.srv.o.Quorum == nil || !c.isAtOwnPort() || voterAPIs[a.Key] == nil {
 		return nil
@@ -63,7 +65,8 @@ func isVoterID(name string) bool {
 	return err == nil && id >= firstGatewayID
 }
 
-// isRealChange returns false if r only deletes settings of a voter, which has none of its own.
+// isRealChange reports whether r may change any setting. Deleting a voter's settings changes nothing, because a voter has none of
+// its own.
 func isRealChange(r kmsg.IncrementalAlterConfigsRequestResource) bool {
 	keepsKey := func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
 		return c.Op != kmsg.IncrementalAlterConfigOpDelete
@@ -71,8 +74,8 @@ func isRealChange(r kmsg.IncrementalAlterConfigsRequestResource) bool {
 	return r.ResourceType != kmsg.ConfigResourceTypeBroker || !isVoterID(r.ResourceName) || slices.ContainsFunc(r.Configs, keepsKey)
 }
 
-// deleteNoConfigs succeeds, as deleting an unset key does at a broker. kafka-reassign-partitions removes its throttles from all
-// listed brokers.
+// deleteNoConfigs reports success for deleting a voter's settings, as a broker does for a key that is not set.
+// kafka-reassign-partitions sends such requests, because it removes its throttles from all listed brokers.
 func deleteNoConfigs(k *call.Call, req *kmsg.IncrementalAlterConfigsRequest) error {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, r := range req.Resources {
@@ -157,8 +160,9 @@ func describesVoter(r kmsg.DescribeConfigsRequestResource) bool {
 	return isNode && isVoterID(r.ResourceName)
 }
 
-// describeOwnBroker describes the broker behind the client's connection in the place of a voter. Many programs read the cluster's
-// defaults from the first broker in a list. The connection does not know its broker's id, but a broker refuses all other ids.
+// describeOwnBroker returns the settings of the broker behind the client's connection, which a voter shows as its own. Many
+// programs read the cluster's defaults from the first broker in a list. The connection does not know its broker's id, so
+// describeOwnBroker tries each id: a broker refuses all but its own.
 func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.DescribeConfigsRequestResource) (kmsg.DescribeConfigsResponseResource, error) {
 	c := k.Conn.(*conn)
 	ids := c.srv.o.Upstream.Live()

@@ -97,7 +97,7 @@ func (o *origin) Handle(r relay.Request) ([]byte, error) {
 // Close implements relay.Conn.
 func (o *origin) Close() { o.near.Close() }
 
-// followOrigin adopts the client's identity before a relayed request.
+// followOrigin copies the client's identity from the follower's message before the leader handles a relayed request.
 func (c *conn) followOrigin() {
 	r := c.origin.latest.Load()
 	c.principal = r.Principal
@@ -123,7 +123,7 @@ func (o *origin) brokerVersions(key kmsg.Key) (first, last int16, err error) {
 	return a.First, a.Last, nil
 }
 
-// originBroker is an access.Broker.
+// originBroker is an access.Broker that reaches the client's connection to the broker through the relaying follower.
 type originBroker struct {
 	*origin
 	purpose relay.Purpose

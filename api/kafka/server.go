@@ -34,7 +34,8 @@ import (
 type Options struct {
 	Node     Node     // the coordinator of a single kcoord; nil in a quorum
 	Versions Versions // nil: no version is finalized
-	// Features lets ApiVersions and UpdateFeatures concern the cluster. With nil, they concern Versions.
+	// Features lets ApiVersions and UpdateFeatures show and change the cluster's features. If it is nil, they show and change
+	// only kcoord's own features, which Versions keeps.
 	Features features.Guard
 	// Quorum replaces Node. It is nil if kcoord runs alone.
 	Quorum Quorum
@@ -46,7 +47,7 @@ type Options struct {
 	TransactionVersion int16
 	// Embedded: the broker is that of package embedded.
 	Embedded bool
-	// OnlyClassicGroups: group.coordinator.rebalance.protocols lacks the protocol consumer.
+	// OnlyClassicGroups: the setting group.coordinator.rebalance.protocols does not include "consumer".
 	OnlyClassicGroups bool
 
 	Upstream *upstream.Broker

@@ -10,13 +10,15 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// A commit waits for the broker if a client has just changed its topic. The names come from the broker's response, and not
-// from the request. Otherwise a client without any right could delay the commits to all topics.
+// If a client has just changed a topic, commits to that topic wait for fresh metadata from the broker. kcoord takes the names of
+// the changed topics from the broker's response, and not from the request. Otherwise a client without any right could delay the
+// commits to all topics.
 
 const (
 	// maxTopicsResponse limits the responses that kcoord searches for changed topics.
 	maxTopicsResponse = 32 << 20
-	// bytesPerElement bytes of such a response need about as much memory as one element of a large request.
+	// bytesPerElement converts the size of a searched response into array elements of a large request, which need about as much
+	// memory.
 	bytesPerElement = 32
 )
 
@@ -27,7 +29,8 @@ var topicRefusals = []*kerr.Error{
 	kerr.InvalidPartitions, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment, kerr.InvalidConfig,
 }
 
-// readChangedTopics reports the changes in the broker's response to k, before the client gets that response.
+// readChangedTopics finds the changed topics in the broker's response to k, and tells the view of topics. It runs before the
+// client gets that response.
 func (c *conn) readChangedTopics(k *slot) {
 	if names, isKnown := c.peekChangedTopics(k); isKnown {
 		c.srv.topicsChangedByName(names, k.API.Deletes)
@@ -55,8 +58,9 @@ func (c *conn) peekChangedTopics(k *slot) (names []string, isKnown bool) {
 	return changedTopics(resp, c.srv.o.Upstream.Topics()), true
 }
 
-// changedTopics returns the topics that a response shows as changed, or whose outcome is unknown, as after a timeout.
-// A missing topic counts if the view still has it, because the client may have lost the response to its first deletion.
+// changedTopics returns the topics that a response shows as changed, or whose outcome is unknown, as after a timeout. It also
+// returns a topic that the broker reports as missing while the view still has it: the client may be repeating a deletion whose
+// response was lost.
 func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
 	add := func(name string, code int16) {
 		isRefused := slices.Contains(topicRefusals, kerr.TypedErrorForCode(code))

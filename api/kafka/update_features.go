@@ -94,9 +94,10 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 	}
 }
 
-// updateOwnFeatures changes only kcoord's records. As in Kafka, either all updates are made or none. A safe downgrade
-// is backward compatible and loses no stored data, and an unsafe one is forced. The response is sent when the version has changed.
-// Records are rewritten later. The broker gets requests that only name share.version and streams.version.
+// updateOwnFeatures changes only the features of kcoord's own records. As in Kafka, either all updates are made or none. A safe
+// downgrade is backward compatible and loses no stored data. An unsafe downgrade is forced. The response is sent when the version
+// has changed, and the records are rewritten later. A request that names only share.version and streams.version goes to the
+// broker instead.
 func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
 	if !c.srv.o.Embedded && updatesOnlyBrokerGroups(req) {
 		resp, err := k.ForwardAsIs(req)

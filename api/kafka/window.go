@@ -19,8 +19,8 @@ const window = 128
 // counts as windowBytes.
 const windowBytes = 64 << 10
 
-// begin gives a request its place in the order of responses. It waits while the window is full. A request for kcoord
-// also waits until the broker has answered earlier requests. Only the reader may use the call of such a request until
+// begin gives a request its place in the order of responses. It waits while the window is full. If kcoord handles the request
+// itself, begin also waits until the broker has answered earlier requests, and only the reader may use the returned call until
 // conn.handled is called.
 func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*slot, error) {
 	c.mu.Lock()
@@ -73,8 +73,8 @@ func (c *conn) removeLatest(k *slot) (writeEnded func(bool)) {
 	return writeEnded
 }
 
-// isLatest reports whether k is still the call of the latest request. If not, the request was answered, and another
-// connection may use k now. REQUIRES mu.
+// isLatest reports whether k is still the call of the connection's latest request. If it is not, its request was answered, and
+// another connection may be reusing k. REQUIRES mu.
 func (c *conn) isLatest(k *slot) bool {
 	return len(c.calls) > 0 && c.calls[len(c.calls)-1] == k
 }

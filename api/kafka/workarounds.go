@@ -35,8 +35,9 @@ func (s *Server) wakeClients(now time.Time) {
 	}
 }
 
-// wake makes the client close its connection. A record with acks=0 may be in flight, and the client would never repeat it. So on
-// a port that carries records, wake closes only kcoord's sending half, and kcoord keeps reading such records for a while.
+// wake makes a hanging client close its connection. The client may have just sent a record with acks=0, which it would never
+// repeat. So on a port that carries records, wake closes only kcoord's sending half, and kcoord keeps reading such records for a
+// while.
 func (c *conn) wake() {
 	c.isWoken.Store(true)
 	half, canHalfClose := c.nc.(interface{ CloseWrite() error })
@@ -75,8 +76,8 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 // isAtOwnPort reports whether the client has connected to a gateway itself, and not to its port for a broker.
 func (c *conn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
 
-// lacksBroker reports whether a Metadata request would end the connection. The client's own connection decides, because kcoord's
-// account may fail where clients do not.
+// lacksBroker reports whether the client cannot reach a broker, so that a Metadata request would end its connection. It tests the
+// client's own connection to the broker, because kcoord's account may fail where clients do not.
 func (c *conn) lacksBroker() bool {
 	return !c.isRelayed && c.srv.o.Upstream.Down() != nil && c.ConnectToBroker() != nil
 }
@@ -88,7 +89,8 @@ func (c *conn) awaitsRequest() bool {
 	return c.closeErr == nil && len(c.calls) == 0
 }
 
-// noteBody decodes an AddOffsetsToTxn itself, because a follower relays it without a handler.
+// noteBody tells package workarounds about an AddOffsetsToTxn. It decodes the request itself, because a follower relays the
+// request without running its handler.
 func (c *conn) noteBody(k *slot, body []byte) {
 	if k.API.Key != kmsg.AddOffsetsToTxn || !c.workarounds.MayBeLibrdkafka() {
 		return
@@ -105,8 +107,8 @@ func (c *conn) noteResponse(k *slot) {
 	}
 }
 
-// helpWithNewAddress returns the broker's answer to a lookup, or one that makes the client forget its coordinator's old address.
-// Only a quorum of gateways changes the addresses of brokers.
+// helpWithNewAddress returns the broker's FindCoordinator result, or a replacement that makes the client forget its coordinator's
+// old address. Only a quorum of gateways changes the addresses of brokers.
 func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
 	gateway := c.port.listener.Gateway
 	if c.srv.o.Quorum == nil || gateway == nil || f.ErrorCode != 0 {
@@ -125,7 +127,7 @@ func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bo
 	return f
 }
 
-// aliasID returns an id that changes with the broker's address, and that all gateways agree on.
+// aliasID returns a made-up node id for a broker. It changes with the broker's address, and is the same at all gateways.
 func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 	at, _ := gateway.Address(broker, "")
 	h := fnv.New32a()
@@ -133,8 +135,9 @@ func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 	return firstAliasID + int32(h.Sum32()%aliasIDs)
 }
 
-// brokerToDial returns the broker behind the client's port, or a negative id for any broker. An alias leads to its own broker,
-// because each NOT_COORDINATOR costs franz-go up to 5 s of its time for retries.
+// brokerToDial returns the broker behind the client's port, or a negative id for any broker. If the client expects an alias (see
+// aliasID), the result is the broker that the alias stands for. Another broker would answer NOT_COORDINATOR, which costs franz-go
+// up to 5 s of its time for retries.
 func (c *conn) brokerToDial() int32 {
 	if c.isAtOwnPort() && c.expectedNode >= firstAliasID {
 		for _, broker := range c.srv.o.Upstream.Live() {
@@ -146,8 +149,9 @@ func (c *conn) brokerToDial() int32 {
 	return c.port.node
 }
 
-// aliases returns the leader's own port under each alias that a lookup may have given to the client. All gateways name the same
-// address, because a change of it ends the client's request.
+// aliases returns a Metadata entry for each made-up node id that FindCoordinator may have given to the client: see aliasID. All
+// gateways give these entries the address of the leader's own port, because a change of the address would end the client's
+// request.
 func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	now, gateway := time.Now(), c.port.listener.Gateway
 	for _, broker := range c.srv.o.Upstream.Live() {
@@ -158,8 +162,8 @@ func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	return extra
 }
 
-// checkRefusals fails if the client should try another node. A follower closes only connections to a gateway's own port,
-// because the other ports also carry records.
+// checkRefusals returns an error if this node keeps refusing the client's requests, so that the client should try another node. A
+// follower closes only connections to a gateway's own port, because the other ports also carry records.
 func (c *conn) checkRefusals() error {
 	if !c.IsFollower() {
 		return nil

@@ -15,9 +15,9 @@ func (c *conn) startWriter() {
 	}
 }
 
-// The reader calls conn.handled when the handler of a call has returned. If the response is ready, the reader writes it
-// itself, because starting the writer would cost as much as the whole request. If more requests have arrived, the
-// writer sends their responses together.
+// handled runs on the reader after the handler of a call has returned. If the response is ready, the reader writes it itself,
+// because starting the writer would cost as much as the whole request. If more requests have arrived, the writer sends their
+// responses together.
 func (c *conn) handled(k *slot) {
 	if !c.endHandling(k) {
 		return
@@ -136,8 +136,8 @@ func (c *conn) nextReady() *slot {
 	return c.calls[0]
 }
 
-// flush writes the responses in buf. If the client is gone, flush closes the connection. It does not do so while
-// hasWrites is true, because only the broker's response tells whether they were written.
+// flush writes the responses in buf. If the client is gone, flush closes the connection. But it keeps the connection to the
+// broker while hasWrites is true, because only the broker's response tells whether the records of a Produce were written.
 func (c *conn) flush(buf *[]byte) {
 	if len(*buf) > 0 {
 		if _, err := c.out.Write(c.nc, *buf); err != nil {

@@ -22,7 +22,7 @@ const (
 	maxSilence   = 3 * time.Second
 )
 
-// request has its ID and one other field set.
+// request is a follower's message to the leader. Its ID and one other field are set.
 type request struct {
 	ID                   uint64
 	Ping                 bool

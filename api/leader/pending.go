@@ -2,7 +2,7 @@ package leader
 
 import "sync"
 
-// pending has the messages of one end of a link that wait for a reply of type T. Their ids begin at 1.
+// pending tracks the sent messages that wait for a reply of type T, at one end of a link. Their ids begin at 1.
 type pending[T any] struct {
 	mu      sync.Mutex
 	lastID  uint64
@@ -34,7 +34,7 @@ func (p *pending[T]) send(l *link, message func(id uint64) any) (await func(stop
 	}
 }
 
-// deliver drops the reply if its sender has stopped waiting.
+// deliver passes a reply to the sender of the message with this id. It drops the reply if that sender has stopped waiting.
 func (p *pending[T]) deliver(id uint64, reply T) {
 	if caller := p.take(id); caller != nil {
 		caller <- reply

@@ -48,7 +48,8 @@ func (s relaySession) CloseConn(conn uint64) {
 	}
 }
 
-// answerQuestion waits for the broker of a relayed connection.
+// answerQuestion sends the leader's question to the broker of a relayed connection, waits for the answer, and sends it to the
+// leader.
 func (s *Session) answerQuestion(q *question) {
 	s.mu.Lock()
 	broker := s.brokers[q.Question.Conn]
@@ -61,7 +62,8 @@ func (s *Session) answerQuestion(q *question) {
 }
 
 // handleRelay handles the messages about relayed connections, and returns false for all others. It runs in the order of the
-// messages, so that a request cannot open a connection again that was closed after it.
+// messages. Otherwise a request could be handled after the later message that closes its connection, and would open that
+// connection again.
 func (f *follower) handleRelay(req request) bool {
 	switch {
 	case req.NumberConn:

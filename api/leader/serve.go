@@ -168,8 +168,8 @@ func failure(result any) response {
 	return response{Failed: true, IsAtBroker: errors.Is(err, ownership.ErrAtBroker)}
 }
 
-// endWrite ends a write of this session. It does not wait for the shard's gated reply: the follower only needs to know
-// that the shard gets the request before the producer's EndTxn.
+// endWrite tells the shard that a write of this session is no longer in flight. It does not wait for the shard's reply, which
+// waits for the disk. The follower only needs to know that the shard gets the request before the producer's EndTxn.
 func (f *follower) endWrite(req txn.EndWrite) {
 	w := writer{req.TransactionalID, req.Producer, req.IsPassed}
 	f.mu.Lock()

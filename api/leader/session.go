@@ -92,7 +92,8 @@ func resultOf(resp response, ok bool) (response, error) {
 	return resp, nil
 }
 
-// Txn passes the requests that a forwarded request needs to the leader, and refuses all others.
+// Txn passes a request to the leader if the follower needs the answer to forward a client's request to the broker. It refuses all
+// other requests.
 func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	switch req := req.(type) {
 	case txn.AddImplicit:

@@ -8,11 +8,11 @@ import (
 // Operations is a set of operations on a resource, with a bit for each kmsg.ACLOperation.
 type Operations = int32
 
-// GroupOperations asks the broker for the client's operations on groups that it may describe. Unlike test requests,
-// this logs no denials. The result lacks the groups that this broker does not coordinate.
+// GroupOperations asks the broker which operations the client may perform on the groups that it may describe. Unlike test
+// requests, this makes the broker log no denials. The result leaves out the groups that this broker does not coordinate.
 //
-// The broker's own coordinator may be starting: Kafka creates its topic only when a client first looks for it. Then
-// GroupOperations calls wait, and asks again if that returns true.
+// The broker's own coordinator may still be starting, because Kafka creates __consumer_offsets only when a client first looks for
+// a coordinator. In that case GroupOperations calls wait, and asks again if wait returns true.
 func GroupOperations(b Broker, groups []string, wait func() bool) (map[string]Operations, error) {
 	found := make(map[string]Operations, len(groups))
 	for batch := range batches(groups) {
@@ -61,8 +61,9 @@ func startCoordinator(b Broker, group string) (isStarting bool, err error) {
 // back to a test request for each group.
 const manyGroups = 4
 
-// grantsByOperations returns a function that grants a right if it is among a group's operations. It leaves the other
-// groups to the next probe, whose denials the broker logs as it would for the client's own request.
+// grantsByOperations returns a probe's ask function that grants a right if DescribeGroups lists the operation among a group's
+// authorized operations. It leaves the other groups to the next probe. The broker logs that probe's denials as it would for the
+// client's own request.
 func grantsByOperations(operation kmsg.ACLOperation) func(Broker, []string, codes) error {
 	return func(b Broker, groups []string, got codes) error {
 		if len(groups) < manyGroups {

@@ -13,7 +13,7 @@ import (
 type probe struct {
 	// ask sends the request, and adds the error codes of the response to got.
 	ask func(b Broker, names []string, got codes) error
-	// denial has the code for a client without the right.
+	// denial is the error that a client without the right gets.
 	denial *Denial
 	// proofs are the codes that Kafka returns only after it has authorized the request. Other codes prove nothing: the
 	// authorizer may have failed, or the client may be in the middle of a SASL exchange.
@@ -61,18 +61,21 @@ var (
 	clusterOperations    = probe{ask: askClusterFor(kmsg.ACLOperationDescribe), denial: clusterDenial, proofs: successProofs}
 	updateFeatures       = probe{ask: askUpdateFeatures, denial: clusterDenial, proofs: successProofs}
 
-	// If a consumer exceeds its quota, the response to a Fetch is empty. So DescribeProducers comes first. Fetch is
-	// needed only for invalid names, which DescribeProducers refuses before it authorizes.
+	// READ on a topic is tested with DescribeProducers first, because a Fetch gets an empty response if the consumer exceeds its
+	// quota. Fetch is needed only for invalid topic names, which DescribeProducers refuses before it checks the right.
 	describeProducers = probe{ask: askDescribeProducers, denial: topicDenial, proofs: partitionProofs}
 	consumerFetch     = probe{ask: fetchAs(-1), denial: topicDenial, proofs: partitionProofs}
 
-	// With ZooKeeper, only the controller accepts UpdateFeatures. This probe comes second, because it also needs DESCRIBE.
+	// alterOperation is the fallback for updateFeatures: with ZooKeeper, only the controller accepts UpdateFeatures. It is not
+	// tried first, because it needs DESCRIBE as well as ALTER.
 	alterOperation = probe{ask: askClusterFor(kmsg.ACLOperationAlter), denial: clusterDenial, proofs: successProofs}
 
-	// OffsetDelete takes only one group, but DeleteGroups may name hundreds.
+	// deleteOperation tests many groups with one request, because a DeleteGroups may name hundreds. The probe offsetDelete needs
+	// a request for each group.
 	deleteOperation = probe{ask: grantsByOperations(kmsg.ACLOperationDelete), denial: groupDenial, proofs: successProofs}
 
-	// A replica needs CLUSTER_ACTION and no right on the topic. WriteTxnMarkers would also accept ALTER.
+	// replicaFetch tests CLUSTER_ACTION: a replica's Fetch needs that right, and no right on the topic. WriteTxnMarkers cannot
+	// serve as the test, because ALTER is enough for it too.
 	replicaFetch = probe{ask: fetchAs(math.MaxInt32), denial: topicDenial, proofs: partitionProofs}
 )
 

@@ -108,8 +108,8 @@ func decide(b Broker, r Right, names []string) (allowed map[string]bool, err err
 	return allowed, nil
 }
 
-// batches splits a copy of the names into test requests. It leaves out overlong names and invalid UTF-8, which would
-// change on the way to the broker. So these names are always denied.
+// batches splits a copy of the names into one batch for each test request. It leaves out names that are too long or are invalid
+// UTF-8, because they would change on the way to the broker. So these names are always denied.
 func batches(names []string) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
 		rest := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return len(name) > math.MaxInt16 || !utf8.ValidString(name) })

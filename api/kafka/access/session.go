@@ -200,8 +200,8 @@ const maxLifetime = 100 * 365 * 24 * time.Hour
 // AcceptsTokens reports whether the next frame may be a raw token, which can even be empty. IsToken then decides.
 func (s *Session) AcceptsTokens() bool { return s.isRaw && !s.IsAuthenticated() }
 
-// IsToken reports whether a frame is a raw token rather than a request. Requests begin with a zero byte, because all API
-// keys are below 256. Among the tokens of Kafka's mechanisms, only the first one of PLAIN does so.
+// IsToken reports whether a frame is a raw SASL token rather than a request. Requests begin with a zero byte, because all API
+// keys are below 256. Among the tokens of Kafka's mechanisms, only PLAIN's first token also begins with a zero byte.
 func (s *Session) IsToken(start []byte) bool {
 	return s.tokens == 0 || len(start) == 0 || start[0] != 0
 }

@@ -15,15 +15,15 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// groupConfigs keeps the settings of single groups. kfake lacks some of them, checks no values, and loses them in a
-// kill. Requests that also name other resources are left to kfake. kfake runs one control function at a time.
+// groupConfigs stores the per-group settings in place of kfake, which lacks some of them, checks no values, and loses them when
+// it is killed. Requests that also name other resources are left to kfake. kfake runs one control function at a time.
 type groupConfigs struct {
 	settings map[string]groupSetting
 	file     string                      // empty: the values are kept in memory
 	values   map[string]map[string]int64 // by group and name
 }
 
-// groupSetting contains milliseconds.
+// groupSetting is the default, the lowest and the highest value of a per-group setting, in milliseconds.
 type groupSetting struct{ def, least, most int64 }
 
 const (

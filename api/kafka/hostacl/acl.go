@@ -74,7 +74,7 @@ type pattern struct {
 	isPrefix bool
 }
 
-// sample returns a name that matches the pattern, but no narrower one.
+// sample returns a resource name that matches this pattern, but does not match any narrower pattern.
 func (p pattern) sample() string {
 	switch {
 	case p.resource == cluster:
@@ -90,7 +90,8 @@ func (a *ACL) AppliesAt(addr netip.Addr) bool {
 	return a.Host == wildcard || a.addresses.Contains(addr.Unmap().WithZone(""))
 }
 
-// covers reports whether the ACL decides an operation. Some grants include another operation, but denials never do.
+// covers reports whether the ACL applies to an operation. A grant can imply another operation, as READ implies DESCRIBE, but a
+// denial never does.
 func (a *ACL) covers(op kmsg.ACLOperation) bool {
 	switch has := a.operation; {
 	case has == op, has == kmsg.ACLOperationAll:

@@ -63,8 +63,8 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	return l, nil
 }
 
-// askAs reads the ACLs with a client's own rights when kcoord could not read them. So an administrator can still connect, and
-// repair kcoord's account.
+// askAs reads the ACLs with the client's own rights when kcoord's account could not read them, and returns the client's limits.
+// So an administrator can still connect, and repair kcoord's account.
 func (s *Set) askAs(c Client) (*Limits, error) {
 	if c.Versions != nil {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
@@ -97,8 +97,8 @@ func (l *Limits) addCauses(principal string) {
 	}
 }
 
-// probes has the rights that kcoord tests at the broker. The cluster comes first, because a grant there
-// is the least likely to be newer than the set.
+// probes lists the rights with which kcoord tests for a super user. The right on the cluster comes first, because it is the least
+// likely to have been granted since kcoord read the ACLs.
 var probes = []struct {
 	right
 	probe access.Right
@@ -129,7 +129,8 @@ func (s *Set) isSuperUser(c Client) (bool, error) {
 	return false, nil
 }
 
-// mayAllow reports whether an ACL grants a right for some host, and none denies it for all hosts.
+// mayAllow reports whether the principal may have a right at some address: an ACL grants the right for some host, and no ACL
+// denies it for all hosts.
 func (s *Set) mayAllow(principal string, r right, name string) (hasGrant bool) {
 	for a := range s.matching(principal, r, name) {
 		if a.IsDenial && a.Host == wildcard {
@@ -160,7 +161,8 @@ func (l *Limits) Denies(resource kmsg.ACLResourceType, op kmsg.ACLOperation, nam
 	return l.Restricts(resource, op) && l.onName(need{right: right{resource, op}}, name) != nil
 }
 
-// onName checks a need on one resource. It returns the ACL for a host that causes a refusal, or nil.
+// onName checks whether the client has a needed right on one resource. It returns the host-specific ACL that withholds the right,
+// or nil.
 func (l *Limits) onName(n need, name string) *ACL {
 	for _, principal := range l.principals {
 		if _, cause := l.decideNeed(principal, l.addr, n, name); cause != nil {
@@ -180,7 +182,8 @@ func (l *Limits) onAll(n need) *ACL {
 	return nil
 }
 
-// gains looks for a name that is allowed at kcoord's address, but not at the client's. It returns the responsible ACL, or nil.
+// gains looks for a resource on which the principal has a right at kcoord's address, but not at the client's address. It returns
+// the responsible ACL, or nil.
 func (l *Limits) gains(principal string, n need) *ACL {
 	for _, name := range l.set.samples(principal, n.resource) {
 		_, cause := l.decideNeed(principal, l.addr, n, name)
@@ -221,7 +224,8 @@ func (s *Set) samples(principal string, resource kmsg.ACLResourceType) []string 
 	return names
 }
 
-// decide is like Set.decide, but also uses what the broker has shown about itself and the client.
+// decide is like Set.decide, but also considers whether the broker allows everyone on resources without ACLs, and whether the
+// client may be a broker.
 func (l *Limits) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
 	switch {
 	case l.isOpenByDefault && !l.set.hasACLs(r.resource, name):
@@ -233,7 +237,7 @@ func (l *Limits) decide(principal string, addr netip.Addr, r right, name string)
 	return l.set.decide(principal, addr, r, name)
 }
 
-// decideNeed is like decide, but also accepts the need's operation on the cluster.
+// decideNeed is like decide, but the right need.orOnCluster on the cluster can replace the right on the resource.
 func (l *Limits) decideNeed(principal string, addr netip.Addr, n need, name string) (isAllowed bool, cause *ACL) {
 	if isAllowed, cause = l.decide(principal, addr, n.right, name); isAllowed || n.orOnCluster == 0 {
 		return isAllowed, cause

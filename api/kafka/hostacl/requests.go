@@ -22,8 +22,8 @@ func refusal(key kmsg.Key, cause *ACL) error {
 	return fmt.Errorf("%w for %s: %s", ErrRefused, key.Name(), cause)
 }
 
-// CheckAPI returns an error unless the limits allow the rights of an API on all names. It replaces Check for a request that
-// is not read.
+// CheckAPI returns an error unless the client has an API's rights on all resources. Use it in place of Check for a request that
+// kcoord does not decode.
 func (l *Limits) CheckAPI(key kmsg.Key) error {
 	return refusal(key, l.concerns(needsOfAPI(key)))
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// Set has all ACLs of a cluster, or none if no ACL names a host. It never changes.
+// Set holds all ACLs of a cluster. It is empty if no ACL names a host. A Set never changes.
 type Set struct {
 	all         []*ACL // sorted
 	ofPrincipal map[string][]*ACL
@@ -128,7 +128,8 @@ func (s *Set) WithHosts() (found []*ACL) {
 	return found
 }
 
-// IsLostAt reports whether a client at an address lacks some of the rights that a grant gives to its own host.
+// IsLostAt reports whether the principal of a grant lacks some of the granted rights when it connects from addr instead of from
+// the grant's host.
 func (s *Set) IsLostAt(grant *ACL, addr netip.Addr) bool {
 	return slices.ContainsFunc(grant.rights(), func(r right) bool {
 		isAllowed, _ := s.decide(grant.Principal, addr, r, grant.sample())
@@ -176,8 +177,9 @@ func (s *Set) matching(principal string, r right, name string) iter.Seq[*ACL] {
 	}
 }
 
-// decide reports whether an ACL grants a right to a client at an address, and none denies it. If not, cause is the ACL for a
-// host that can make the broker decide otherwise. Without a cause, the broker's decision holds for this client.
+// decide reports whether the ACLs allow a right for a client at an address: one ACL grants it, and none denies it. If they refuse
+// it, cause is the host-specific ACL that may lead the broker to a different decision. If cause is nil, the broker's decision
+// holds for this client.
 func (s *Set) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
 	var denial, grantElsewhere *ACL
 	for a := range s.matching(principal, r, name) {

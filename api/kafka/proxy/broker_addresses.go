@@ -224,7 +224,7 @@ func reachableController(id int32, usable []int32) int32 {
 	return -1
 }
 
-// skipToTail moves w to the tail of a response.
+// skipToTail moves w past the topics of a response, to the last fields, which contain the brokers' addresses.
 func skipToTail(key, version int16, w *wire.Walker) {
 	w.SkipTags() // the tags of the header
 	if isShare(key) {

@@ -196,8 +196,8 @@ func (p *Port) address(host string) Address {
 	return Address{cmp.Or(p.advertised.Host, host), p.advertised.Port}
 }
 
-// Advertised returns the addresses of this gateway's own ports, by broker. It leaves out those that refuse connections.
-// Ports that listen on all interfaces get the host.
+// Advertised returns the addresses of this gateway's ports, by broker id. It leaves out ports that refuse connections. If a port
+// listens on all interfaces, its address uses the argument host.
 func (g *Gateway) Advertised(host string) map[int32]Address {
 	all := map[int32]Address{}
 	g.each(func(p *Port) {

@@ -22,12 +22,13 @@ type tail struct {
 	tags      []tagged
 }
 
-// isEmpty reports whether the tail has no fields. Then the broker's own encoding of it is kept.
+// isEmpty reports whether the response ends with neither a list of addresses nor tagged fields. In that case, the broker's own
+// bytes are relayed.
 func (t tail) isEmpty() bool { return t.endpoints == nil && len(t.tags) == 0 }
 
 func (t tail) appendTo(out []byte) []byte { return appendTags(append(out, t.endpoints...), t.tags) }
 
-// fit encodes the tail in exactly size bytes, as fitTags does.
+// fit encodes the end of the response in exactly size bytes, as fitTags does.
 func (t tail) fit(size int) []byte {
 	if t.endpoints == nil {
 		return fitTags(t.tags, size)
@@ -41,7 +42,7 @@ func (t tail) fit(size int) []byte {
 	return append([]byte{emptyList}, fitTags(t.tags, size-1)...)
 }
 
-// rewriteTail reads the tail of a response. It returns it with the gateway's addresses.
+// rewriteTail reads the last fields of a response, and returns them with the gateway's addresses in place of the brokers'.
 func (a addresses) rewriteTail(key int16, w *wire.Walker) (t tail) {
 	endpoints := brokerList{flexible: true, hasRack: true}
 	if isShare(key) {

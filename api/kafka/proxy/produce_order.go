@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// checkOrder returns the codes of the batches that would overtake their producer's first one. It may wait, so it runs before
-// the request counts as in flight.
+// checkOrder returns error codes for the batches that would overtake their producer's first batch in a partition. It may wait, so
+// it runs before the request counts as in flight.
 func (c *ProduceChecker) checkOrder(client Client, version int16, p *Produce, producer txn.Producer) firstbatch.Codes {
 	if c.Order == nil || p.request.Acks == 0 { // without responses, a producer repeats nothing
 		return nil

@@ -76,7 +76,7 @@ func (p *Produce) refuseDeniedTopics(rights access.Authorizer, version int16) er
 	return err
 }
 
-// refusalMessage returns a message for an error code that does not tell the cause of the error. For other codes it
+// refusalMessage returns a message that explains a refusal if the code for the client hides its real cause. For other codes it
 // returns "".
 func refusalMessage(cause, code int16) string {
 	switch code {

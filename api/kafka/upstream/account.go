@@ -21,7 +21,8 @@ const handshakeTimeout = 10 * time.Second
 // Handshake starts TLS on a new connection to an address. A nil Handshake means that TLS is not used.
 type Handshake func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error)
 
-// run completes each dial, and returns the secured connection. After a failure it closes nc.
+// run performs the TLS handshake, if there is one, and returns the secured connection. Each dial calls it last. After a failure
+// it closes nc.
 func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 	noteDialed(ctx, addr)
 	if h == nil {
@@ -46,7 +47,7 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	return nil, &LoginError{err}
 }
 
-// securedConn is a TLS connection that keeps the user of its socket.
+// securedConn is a TLS connection that still gives access to the liveness.User of its socket.
 type securedConn struct {
 	*ssl.Conn
 	*liveness.User
@@ -58,14 +59,15 @@ type Account struct {
 	SASL sasl.Mechanism // nil: no login
 	// SpellKeys replaces the keys in a message about a failed login with those that the user writes. It may be nil.
 	SpellKeys func(message string) string
-	// Guard limits who may get a connection. In a Broker, it also applies to the connections of clients.
+	// Guard checks which local user listens at an address before kcoord sends anything there. In a Broker, it also applies to the
+	// connections of clients.
 	Guard Guard
 	// Shared is nil unless the broker's listener leaves its port to a sidecar.
 	Shared *SharedPort
 }
 
-// Guard has the user who must own the sockets at some addresses of this machine. While a broker is down, any
-// other user could listen in its place, and would get the logins. The zero value guards no address.
+// Guard names the local user who must own the listening sockets at some addresses of this machine. While a broker is down, any
+// other user could listen in its place, and would receive the logins. The zero value guards no address.
 type Guard struct {
 	User      localuser.User
 	Addresses []string
@@ -78,8 +80,9 @@ func (g Guard) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 }
 
-// SharedPort describes a listener of a broker that moves from the address Listen to the address Upstream. The account follows it.
-// So a node can lead its quorum before its own broker has moved.
+// SharedPort describes a broker's listener that moves from the address Listen to the address Upstream, to leave its port to a
+// sidecar. kcoord's account connects to whichever address the broker uses. So a node can lead its quorum before its own broker
+// has moved.
 type SharedPort struct {
 	Upstream, Listen string
 	TLS              Handshake // for Listen

@@ -30,8 +30,8 @@ type authorizers struct {
 	reported *bool // the latest answer that Options.OnAuthorizer has accepted
 }
 
-// MayHaveAuthorizer reports whether a broker has an authorizer, or has not said yet that it has none. The answer
-// remains while the brokers are down. It needs Options.WatchAuthorizer, and never waits.
+// MayHaveAuthorizer returns true unless the brokers have reported that they have no authorizer. The result stays the same while
+// the brokers are down. It needs Options.WatchAuthorizer, and never waits.
 func (b *Broker) MayHaveAuthorizer() bool {
 	return !b.authorizers.hasNone.Load() || b.authorizers.elsewhere.Load()
 }
@@ -65,8 +65,8 @@ func (b *Broker) reportAuthorizer() {
 	}
 }
 
-// watchAuthorizers asks all brokers behind a gateway, because a rolling restart adds the authorizer to one at a time.
-// It has its own goroutine, so that a broker that hangs does not delay the refreshes.
+// watchAuthorizers asks each broker behind a gateway whether it has an authorizer, because a rolling restart adds the authorizer
+// to one broker at a time. It has its own goroutine, so that a broker that hangs does not delay the refreshes.
 func (b *Broker) watchAuthorizers(ctx context.Context) {
 	has := map[string]bool{} // by address; a broker that does not respond keeps its latest answer
 	var retry <-chan time.Time
@@ -104,7 +104,8 @@ func (b *Broker) hasAuthorizerAt(ctx context.Context, addr string) (bool, error)
 	return l.hasAuthorizer(ctx, versions)
 }
 
-// hasAuthorizer needs no rights: only a broker without an authorizer answers SECURITY_DISABLED. Call open first.
+// hasAuthorizer asks the broker whether it has an authorizer. This needs no rights, because only a broker without an authorizer
+// answers DescribeAcls with SECURITY_DISABLED. Call open first.
 func (l *link) hasAuthorizer(ctx context.Context, versions *kmsg.ApiVersionsResponse) (bool, error) {
 	last := cluster.MaxVersion(versions, kmsg.DescribeACLs)
 	if last < 0 {

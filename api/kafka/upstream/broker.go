@@ -216,7 +216,8 @@ func (b *Broker) run(ctx context.Context) {
 	}
 }
 
-// countTry records the result of a refresh. One refresh asks only the first seed that accepts a connection.
+// countTry counts an attempt to refresh, and closes b.tried once an attempt has succeeded or all seeds were tried. That can take
+// several attempts, because each asks only the first seed that accepts a connection.
 func (b *Broker) countTry(err error) {
 	select {
 	case <-b.tried:

@@ -56,7 +56,8 @@ func (t *Topics) askForCatalog(ctx context.Context, q *question) {
 	_ = t.await(ctx, t.b.questions, q) // the next refresh tries again
 }
 
-// noteForCatalog records a topic that is new or has grown. A lower number of partitions comes from a broker that lags.
+// noteForCatalog records a topic for the next catalog if the topic is new or has more partitions. It ignores a lower number of
+// partitions, which comes from a broker that lags.
 func (t *Topics) noteForCatalog(topic *Topic) {
 	listed, _ := t.Catalog().ByName(topic.Name)
 	if noted, ok := t.catalogChanges[topic.Name]; ok {

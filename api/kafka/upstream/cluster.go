@@ -58,8 +58,8 @@ func (b *Broker) checkCluster(resp *kmsg.MetadataResponse) error {
 	return err
 }
 
-// checkStartingBroker checks and stores the cluster of a sidecar's broker that lists no brokers yet. With ZooKeeper, it learns
-// them from the controller, whose requests may have to pass through this sidecar.
+// checkStartingBroker checks and stores the cluster id of a sidecar's broker whose Metadata lists no brokers yet. With ZooKeeper,
+// a broker learns that list from the controller, whose requests may have to pass through this sidecar.
 func (b *Broker) checkStartingBroker(resp *kmsg.MetadataResponse) error {
 	if _, known := b.Cluster(); known || b.gateway() || resp.ClusterID == nil || *resp.ClusterID == "" {
 		return nil
@@ -71,7 +71,8 @@ func (b *Broker) checkStartingBroker(resp *kmsg.MetadataResponse) error {
 	return nil
 }
 
-// awaitClusterID is like awaitCluster, but accepts a sidecar's broker that has only named its cluster.
+// awaitClusterID is like awaitCluster, but a sidecar waits only until its broker has reported the cluster id, and not for a
+// complete refresh.
 func (b *Broker) awaitClusterID(ctx context.Context) error {
 	if _, known := b.Cluster(); known && !b.gateway() {
 		return nil

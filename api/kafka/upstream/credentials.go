@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
-// Login is a mechanism whose password can change while kcoord runs. The brokers and kcoord never get a new password at the same
-// moment. So a link that is refused with the newest password tries older ones, and open connections stay open.
+// Login is a SASL mechanism whose password can change while kcoord runs. The brokers and kcoord never get a new password at the
+// same moment. So if a broker refuses the newest password, the link tries older ones. Open connections stay open.
 type Login struct {
 	log zerolog.Logger
 
@@ -38,7 +38,7 @@ func NewLogin(m sasl.Mechanism, log zerolog.Logger) *Login {
 func (g *Login) Replace(m sasl.Mechanism) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	// The brokers may still have the password that worked last, or they may already have the replaced one.
+	// Keep two older passwords: the one that worked last, and the one that m replaces. The brokers may have either.
 	proven := g.newest
 	if g.older != nil {
 		proven = g.older[0]

@@ -85,7 +85,8 @@ func (r *redirectedLogin) Close() {
 	}
 }
 
-// franzConn reports a close before the first response as a reset. Only then does franz-go try an older ApiVersions.
+// franzConn reports a TCP reset if the broker closes the connection before its first response. franz-go tries an older version of
+// ApiVersions only after a reset.
 type franzConn struct {
 	net.Conn
 	isAnswered bool

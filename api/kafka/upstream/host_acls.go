@@ -21,7 +21,9 @@ const (
 	aclPauseFactor = 100
 )
 
-// Brokers log each refused read, so kcoord asks less often unless clients are waiting. An operator may grant a missing right soon, but an authorizer without ACLs stays.
+// The pauses after a broker has refused to show its ACLs. Brokers log each refusal, so kcoord asks less often unless clients are
+// waiting. The pause after a denial is shorter, because an operator may grant the right soon. An authorizer that has no ACLs is
+// unlikely to change.
 const (
 	deniedACLPause      = time.Minute
 	unsupportedACLPause = 10 * time.Minute
@@ -53,8 +55,8 @@ func (h *hostACLs) init(isWatched bool) {
 	}
 }
 
-// assumedNoACLs is the empty set that kcoord assumes if an authorizer has only answered with errors. Unlike noACLs, it is dropped
-// when the broker denies kcoord the right to read the ACLs.
+// assumedNoACLs is the empty set that kcoord assumes if an authorizer has answered only with errors. Unlike noACLs, it stops
+// applying when the broker denies kcoord the right to read the ACLs.
 var noACLs, assumedNoACLs = &hostacl.Set{}, &hostacl.Set{}
 
 var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)
@@ -85,7 +87,8 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 
 func (b *Broker) lacksAuthorizer() bool { return b.o.WatchAuthorizer && !b.MayHaveAuthorizer() }
 
-// watchHostACLs has its own goroutine and link, so that a long list does not delay the questions about topics.
+// watchHostACLs keeps reading the ACLs. It has its own goroutine and link, so that a long list of ACLs does not delay the
+// questions about topics.
 func (b *Broker) watchHostACLs(ctx context.Context) {
 	h, l := &b.hostACLs, b.link()
 	l.await, l.timeout = b.awaitClusterID, markerTimeout // with ZooKeeper, a broker gets ready only after requests through its sidecar
@@ -110,7 +113,7 @@ func (b *Broker) watchHostACLs(ctx context.Context) {
 	}
 }
 
-// readHostACLs returns the pause before the next read. After a failure, the previous ACLs stay in use.
+// readHostACLs reads the ACLs once, and returns the pause before the next read. After a failure, the previous ACLs stay in use.
 func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 	h := &b.hostACLs
 	if err := l.open(ctx); err != nil {

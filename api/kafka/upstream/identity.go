@@ -159,7 +159,8 @@ func otherNodeError(want Cluster) error {
 	return fmt.Errorf("%w than node %d of cluster %s: check upstream, node.id, advertised.listeners and DNS", ErrOtherBroker, want.NodeID, want.ID)
 }
 
-// expecting makes a link check the cluster of each new connection, and the node id unless it is negative.
+// expecting makes a link check the broker's cluster id on each new connection. If node is not negative, the link also checks that
+// the broker has this node id.
 func (b *Broker) expecting(node int32, l *link) *link {
 	l.check = func(ask Ask, g Greeting) error {
 		c, _ := b.Cluster()

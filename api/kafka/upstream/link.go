@@ -75,7 +75,7 @@ func (b *Broker) link() *link {
 	return b.expecting(-1, l)
 }
 
-// anyLink does the same as the method link, but the result also connects to brokers whose cluster is not known yet.
+// anyLink is like Broker.link, but the returned link also connects to brokers whose cluster id is not known yet.
 func (b *Broker) anyLink() *link {
 	l := b.newLink(b.dialUpstream)
 	if b.gateway() {
@@ -285,7 +285,8 @@ func (l *link) exchange(ctx context.Context, req kmsg.Request, resp kmsg.Respons
 	return nil
 }
 
-// timeoutOf returns how long the response to a request may take. A broker that throttles the link does not hang.
+// timeoutOf returns how long the response to a request may take. It adds the remaining throttle time, so that a broker that
+// throttles the link does not seem to hang.
 func (l *link) timeoutOf(req kmsg.Request) time.Duration {
 	timeout := l.timeout
 	if req.Key() == kmsg.WriteTxnMarkers.Int16() {

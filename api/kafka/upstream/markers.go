@@ -51,9 +51,9 @@ func (b *Broker) Markers() *Markers {
 // routeAge is how long a route is normally used before it is requested again.
 const routeAge = 30 * time.Second
 
-// Route implements marker.Brokers. If a topic is requested again within routeAge, the last response did not help: it
-// did not contain the topic, or named a wrong leader. Then another broker is asked, because a broker that has lost the
-// cluster would repeat its response forever.
+// Route implements marker.Brokers. A second call for a topic within routeAge shows that the last response lacked the topic, or
+// named a wrong leader. Route then asks another broker, because a broker that is cut off from the cluster would repeat its
+// response forever.
 func (m *Markers) Route(ctx context.Context, topics []string) (map[string]marker.Route, error) {
 	m.routing.Lock()
 	defer m.routing.Unlock()

@@ -18,7 +18,8 @@ const (
 	// confirmPauses sets the pause after a failed attempt, as a multiple of that attempt's duration. The pause is at least
 	// fastRefresh.
 	confirmPauses = 4
-	// lastingDispute is longer than Kafka lists a dead broker by default.
+	// lastingDispute is how long brokers may disagree about a topic's id before kcoord warns. By default, Kafka stops listing a
+	// dead broker sooner.
 	lastingDispute = 10 * time.Second
 )
 
@@ -30,8 +31,9 @@ type dispute struct {
 	warnAt, retryAt time.Time
 }
 
-// confirmReplaced must see each response before the view does. If a name has a new id that the live brokers do not confirm,
-// it gives the topic an error in the response, and the topic counts as missing. The rest of the response stays usable.
+// confirmReplaced asks the live brokers to confirm each topic whose id in the response differs from its id in the view. If they
+// do not, it sets an error for that topic in the response, and the topic counts as missing. The rest of the response stays
+// usable. Call it for each response before the view is updated.
 func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.MetadataResponse) {
 	replaced := b.topics.replacedIn(resp)
 	if len(replaced) == 0 {
@@ -71,10 +73,11 @@ func (b *Broker) noteDispute(began time.Time, ids map[string][16]byte, err error
 	}
 }
 
-// agreed returns those of the ids that all answers show. It asks each of the brokers on a new connection. A gateway needs all
-// answers. For a sidecar a majority is enough, because a live broker cannot be reached while its sidecar is down.
+// agreed returns the topic ids on which all answering brokers agree. It asks each broker on a new connection. A gateway needs
+// answers from all brokers. A sidecar needs only a majority, because a live broker cannot be reached while its sidecar is down.
 //
-// The brokers must come from a recent response. One that has lost the cluster is not among them, and would show old ids forever.
+// The list of brokers must come from a recent response. Such a list leaves out a broker that is cut off from the cluster, which
+// would show old ids forever.
 func (b *Broker) agreed(ctx context.Context, brokers []kmsg.MetadataResponseBroker, ids map[string][16]byte) (map[string][16]byte, error) {
 	var names []string // all topics
 	if len(ids) <= maxNamed {

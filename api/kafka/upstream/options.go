@@ -38,15 +38,17 @@ type Options struct {
 	// OnBrokers is called with the ids of the cluster's brokers after each refresh, in gateway mode.
 	OnBrokers func(ids []int32)
 	Log       zerolog.Logger
-	// Advertised is kcoord's own host:port. If a cluster has several brokers, the one that advertises this address is
-	// the one behind kcoord. It is empty if no clients use the account's listener. That broker then advertises Addr.
+	// Advertised is kcoord's own host:port. If a cluster has several brokers, the one that advertises this address is the one
+	// behind kcoord. Advertised is empty if no clients use the listener of kcoord's account. In that case, the broker behind
+	// kcoord advertises Addr.
 	Advertised string
 	// NodeID is the id of the broker behind kcoord. Default: the id of the only broker, or of the one that advertises
 	// kcoord's address.
 	NodeID *int32
 	// WithoutTopics means that only the brokers' addresses are needed. The view of the topics stays empty.
 	WithoutTopics bool
-	// HasNoClients means that kcoord only watches. Denied rights are not reported, because their effects concern clients.
+	// HasNoClients means that kcoord only watches the broker's groups. Rights that the brokers deny to kcoord's account are then
+	// not reported, because they would affect only clients.
 	HasNoClients bool
 	// WatchAuthorizer lets kcoord ask the brokers whether they have an authorizer. See Broker.MayHaveAuthorizer.
 	WatchAuthorizer bool

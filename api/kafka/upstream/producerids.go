@@ -35,7 +35,8 @@ type ProducerIDs struct {
 }
 
 const (
-	// freshTime is the time after which Fresh sends no more requests, because producers wait for the ids that it has.
+	// freshTime is how long Fresh keeps requesting more ids. It is short, because producers wait for the ids that Fresh has
+	// already collected.
 	freshTime = 50 * time.Millisecond
 	// maxExtraLinks limits the extra connections of a throttled ProducerIDs.
 	maxExtraLinks = 64
@@ -123,7 +124,8 @@ func (p *ProducerIDs) inParallel(ctx context.Context, n int) ([]txn.ProducerID, 
 // one returns a new id, or 0 and an error.
 func (p *ProducerIDs) one(ctx context.Context, l *link) (txn.ProducerID, error) {
 	for {
-		// 0 is also the value of fields that a request does not use, which confuses tools and readers of logs.
+		// Skip the producer id 0. It is also the value of unused fields in requests, so it would confuse tools and readers of
+		// logs.
 		if id, err := p.request(ctx, l); id > 0 || err != nil {
 			return id, err
 		}

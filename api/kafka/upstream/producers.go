@@ -53,8 +53,8 @@ func (m *Markers) Survey(ctx context.Context, only txn.Topics) (marker.Survey, e
 	return s.result(resp), ctx.Err()
 }
 
-// keepPartitions removes all other partitions from a response. If an error hides whether a topic exists, its partitions are
-// listed without a leader.
+// keepPartitions reduces a response to the partitions in only. If an error hides whether a topic exists, its wanted partitions
+// are listed without a leader.
 func keepPartitions(resp *kmsg.MetadataResponse, only txn.Topics) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -173,7 +173,7 @@ func (s *survey) addProducers(topic string, p *kmsg.DescribeProducersResponseTop
 	}
 }
 
-// result counts the cluster's partitions without an answer as unavailable.
+// result returns the finished survey. Partitions for which no broker has answered count as unavailable.
 func (s *survey) result(cluster *kmsg.MetadataResponse) marker.Survey {
 	var all []txn.Topic
 	for _, t := range cluster.Topics {

@@ -14,8 +14,8 @@ const (
 	maxNamed = 300
 	// maxListAge is how old the list of all topics may be to answer a question about more than maxNamed topics.
 	maxListAge = time.Second
-	// listPauses limits the broker's load from questions about all topics. After a refresh, it gets a pause that is this
-	// many times as long as the refresh, up to maxListAge.
+	// listPauses limits the broker's load from questions about all topics. After a refresh, kcoord reuses the list of all topics
+	// for listPauses times the duration of that refresh, up to maxListAge.
 	listPauses = 5
 )
 
@@ -24,7 +24,7 @@ type question struct {
 	names    []string
 	ids      [][16]byte
 	wantsAll bool // the question is about all topics
-	// needsAgreement means that the question fails if a second broker lacks a topic of the view.
+	// needsAgreement means that the question fails if a second broker does not show a topic that the view contains.
 	needsAgreement bool
 	done           chan error
 }

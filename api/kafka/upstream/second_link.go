@@ -33,7 +33,7 @@ func (b *Broker) newSecondLink() *secondLink {
 	return s
 }
 
-// topics requests topics from any live broker but one. It skips brokers that have failed recently.
+// topics requests topics from any live broker whose address differs from except. It skips brokers that have failed recently.
 func (s *secondLink) topics(ctx context.Context, except string, names []string, ids [][16]byte) (*kmsg.MetadataResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, secondTimeout)
 	defer cancel()

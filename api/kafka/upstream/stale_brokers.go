@@ -23,9 +23,9 @@ func (b *Broker) hasMoved(l *link) bool {
 	return b.gateway() && at != nil && *at != l.addr
 }
 
-// moveToBetter asks a second broker. If that one knows more about the topics, a gateway moves the link to it, and
-// moveToBetter returns true. A broker that has lost the cluster still answers, but never learns about new topics. If the link
-// stays, either broker may lag, so their differences are added to the argument unknown.
+// moveToBetter asks a second broker, because a broker that is cut off from the cluster still answers but never learns about new
+// topics. If the second broker knows more about the topics, a gateway moves the link to it, and moveToBetter returns true. If the
+// link stays, either broker may lag, so the topics on which they differ are added to the argument unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
 	resp, err := b.second.topics(ctx, l.addr, names, ids)
 	if err != nil {
@@ -107,9 +107,9 @@ func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string 
 // neighbourWait limits the question to another broker, because the questions of clients wait behind it.
 const neighbourWait = 500 * time.Millisecond
 
-// absentAtNeighbour returns those of the topics that a second broker does not show either. A sidecar asks only one other broker,
-// because every sidecar does this check. If no broker answers, it returns all the topics: a live broker cannot be reached while
-// its sidecar is down.
+// absentAtNeighbour returns those of the missing topics that a second broker does not show either. A sidecar asks only one other
+// broker, because every sidecar does this check. If no broker answers, it returns all the topics, because a live broker cannot be
+// reached while its sidecar is down.
 func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataResponseBroker, names []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, neighbourWait)
 	defer cancel()

@@ -17,7 +17,8 @@ type changes struct {
 	ofAll     doubt // from changes whose topics are unknown
 	// deletedAt has the ids of the topics that clients have deleted, or have tried to delete with an unknown outcome.
 	deletedAt map[[16]byte]time.Time
-	// proven has the topics whose deletion the refreshes have proven, by name. The response to the client may still be on its way.
+	// proven maps the names of topics to deletions that the refreshes have already proven. The client that has deleted the topic
+	// may not have its response yet.
 	proven map[string]provenDeletion
 }
 
@@ -26,14 +27,15 @@ type provenDeletion struct {
 	at    time.Time
 }
 
-// keepProven is longer than clients wait for a response.
+// keepProven is how long a proven deletion is remembered. It is longer than clients wait for a response.
 const keepProven = time.Minute
 
-// keepDeletions is longer than transactions usually last. An open one delays the removal of a topic's offsets.
+// keepDeletions is how long kcoord remembers that a client has deleted a topic. It is longer than transactions usually last,
+// because an open transaction delays the removal of the topic's offsets.
 const keepDeletions = time.Hour
 
-// SawDeletion reports whether a client has recently deleted a topic through kcoord. The outcome may be unknown, so it proves
-// the deletion only of a topic that the brokers no longer list.
+// SawDeletion reports whether a client has recently deleted a topic through kcoord. It also counts attempts with an unknown
+// outcome. So the result proves a deletion only if the brokers no longer list the topic.
 func (t *Topics) SawDeletion(id [16]byte) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -12,7 +12,8 @@ const hedgeAfter = 100 * time.Millisecond
 
 var errUnchanged = errors.New("upstream: another broker shows the same topic ids as the view")
 
-// askHedged is like Ask, but needs agreement. If the answer is late, it also succeeds when another live broker shows the ids of the view.
+// askHedged is like Ask, but fails if a second broker does not show a topic that the view contains. If the answer is late, it
+// also asks another live broker, and succeeds if that broker shows the same topic ids as the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
 	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // the other broker may be the one that lags
 		return t.ask(ctx, &question{names: names, needsAgreement: true})

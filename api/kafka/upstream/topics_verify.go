@@ -24,9 +24,9 @@ type verification struct {
 
 var errSilent = fmt.Errorf("%w: the latest question has got no answer", ErrUnavailable)
 
-// Verify asks the brokers whether names still have the ids in the view. If a topic was created again, Verify waits until
-// OnDeleted has succeeded and the view has the new id. It fails if that outlasts the context, if the brokers disagree, or if
-// no broker describes the topics.
+// Verify asks the brokers whether topics still have the ids that the view shows. If a topic was deleted and created again, Verify
+// waits until OnDeleted has succeeded and the view has the new id. It fails if the context ends first, if the brokers disagree,
+// or if no broker describes the topics.
 func (t *Topics) Verify(ctx context.Context, names []string) error {
 	for chunk := range slices.Chunk(names, maxNamed) {
 		if err := t.verify(ctx, chunk); err != nil {
@@ -80,8 +80,8 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	return err
 }
 
-// unverified returns the names without a recent answer. It fails at once while the brokers are down, because a client's
-// heartbeats wait behind its request.
+// unverified returns the topics that the brokers have not confirmed recently. While the brokers are down, it fails at once,
+// because a client's heartbeats wait behind the request that needs the check.
 func (t *Topics) unverified(names []string, now time.Time) (due []string, _ error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -109,10 +109,11 @@ func (t *Topics) IsSilent() bool {
 // canMoveOn reports whether another broker could refresh the view.
 func (b *Broker) canMoveOn() bool { return b.gateway() && len(b.Live()) > 1 }
 
-// maxSilencePause is the longest time between two timeouts that count as one silence.
+// maxSilencePause is the longest time between two timeouts that still count as the same outage of the brokers.
 const maxSilencePause = time.Minute
 
-// noteSilence handles a question that has timed out. It suspends Verify, unless the link may still move to another broker.
+// noteSilence handles a question that has timed out. It makes later calls of Verify fail at once, unless the link may still move
+// to another broker.
 func (t *Topics) noteSilence() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

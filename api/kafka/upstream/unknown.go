@@ -19,7 +19,7 @@ var errDeleting = errors.New("its offsets are still being deleted")
 type unknownTopics struct {
 	names map[string]error
 	ids   map[[16]byte]error
-	// lacking has the topics that a second broker does not show. They are either very new, or deleted.
+	// lacking lists the topics that a second broker does not show. They are either very new, or deleted.
 	lacking []string
 }
 

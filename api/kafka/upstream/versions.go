@@ -62,8 +62,8 @@ func (f *fallback) answered(version int16) {
 	f.answeredAt = time.Now()
 }
 
-// mayHelp reports whether the version may be the reason for a closed connection. If the cluster has just answered the
-// newest version, the reason is a restart or a limit of connections.
+// mayHelp reports whether an older version of ApiVersions may help after a broker has closed the connection. It returns false if
+// the cluster has just answered the newest version, because the cause is then a restart or a limit of connections.
 func (f *fallback) mayHelp() bool {
 	if f == nil {
 		return false
@@ -89,8 +89,9 @@ func (l *link) start(ctx context.Context, versions []int16) error {
 	return l.logIn(ctx)
 }
 
-// startWithOldest is like start, but sends the versions in rising order on one connection. It falls back only if that
-// working connection is closed, so a broker that has just restarted still shows its features.
+// startWithOldest is like start, but sends the versions of ApiVersions in rising order on one connection. It falls back to an
+// older version only if the broker closes this connection after it has worked. So kcoord does not lose sight of the features
+// merely because a broker has restarted.
 func (l *link) startWithOldest(ctx context.Context, versions []int16) error {
 	if err := l.redial(ctx); err != nil {
 		return err

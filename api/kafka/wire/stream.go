@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/splice"
 )
 
-// shortCopy is the size of the buffers for StreamTo that every connection can get. Larger ones come from package bulk.
+// shortCopy is the size of the small buffers for StreamTo, which are always available. Larger buffers come from package bulk.
 const shortCopy = 32 << 10
 
 var shortBuffers = sync.Pool{New: func() any { return new([shortCopy]byte) }}

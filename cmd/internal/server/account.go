@@ -12,11 +12,12 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/login"
 )
 
-// logins has the SASL logins of kcoord's account by the name of their listener. The name "" stands for the settings without a
-// listener's prefix. Only the start adds entries.
+// logins maps the name of a listener to the SASL login of kcoord's account there. The name "" stands for the settings without a
+// listener's prefix. Entries are added only during startup.
 type logins map[string]*upstream.Login
 
-// upstreamOf returns the settings for a key of logins.
+// upstreamOf returns the upstream settings of the listener with this name. If there is no such listener, it returns the settings
+// of kcoord's account.
 func upstreamOf(c config.Config, listener string) config.Upstream {
 	if i := slices.IndexFunc(c.Listeners, func(l config.Listener) bool { return l.Name == listener }); i >= 0 {
 		return c.Listeners[i].Upstream
@@ -42,7 +43,7 @@ func (s *server) openLogin(listener string) (sasl.Mechanism, error) {
 	return s.keepLogin(listener, m), nil
 }
 
-// keepLogin returns the login of a listener. If there is none yet, it begins with m.
+// keepLogin returns the login of a listener. If the listener has none yet, keepLogin creates one with the mechanism m.
 func (s *server) keepLogin(listener string, m sasl.Mechanism) *upstream.Login {
 	if s.logins == nil {
 		s.logins = logins{}

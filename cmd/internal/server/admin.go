@@ -14,11 +14,12 @@ import (
 
 // These limits apply to a connection until its first authenticated call.
 const (
-	// maxStrangerBytes is how much it may send. HTTP/2 lets a client send 64 KiB of each request without waiting.
+	// maxStrangerBytes is how much an unauthenticated connection may send. HTTP/2 lets a client send 64 KiB of each request
+	// without waiting.
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
-	// strangerPatience is short, because an unauthenticated connection that waits its turn looks silent. In a flood, the
-	// connection that has been silent longest is closed first.
+	// strangerPatience is the time after which an unauthenticated connection can lose its place to a waiting one. It is short,
+	// because a waiting connection looks silent, and in a flood the connection that has been silent longest is closed first.
 	strangerPatience = 250 * time.Millisecond
 )
 

@@ -11,14 +11,15 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// A backup pauses after each backupBurst bytes of the log. Otherwise it and its client would each take a whole core from
-// the commits.
+// A backup pauses after each backupBurst bytes of the log. Otherwise the backup and the client that receives it would each use a
+// whole core, and slow down the commits.
 const (
 	backupBurst = 64 << 10
 	backupPause = time.Millisecond
 )
 
-// markTimeout limits the wait for a backup's mark. A quorum that cannot write, for example because of full disks, still needs backups.
+// markTimeout limits the wait for writing the record that marks a backup in the log. After that, the backup continues without the
+// record, because a quorum that cannot write still needs backups, for example when its disks are full.
 const markTimeout = 5 * time.Second
 
 // WriteBackup implements admin.Backups.

@@ -110,8 +110,8 @@ func gatewayPorts(setting config.Ports) proxy.Ports {
 // address returns where clients find the listener.
 func (l *clientListener) address() string { return cmp.Or(l.Advertised, l.socket.Addr().String()) }
 
-// findBrokers lets a listener reach its brokers. Metadata contains only the addresses of the broker listener that was
-// asked. So a gateway logs in at each of them.
+// findBrokers sets up the connection through which a listener learns its brokers' addresses. Metadata contains only the addresses
+// of the broker listener that was asked. So a gateway logs in at each broker listener that it stands in front of.
 func (s *server) findBrokers(l *clientListener) error {
 	up := l.config.Upstream
 	if l.Gateway == nil || slices.Equal(up.Servers, s.config.Account.Servers) {

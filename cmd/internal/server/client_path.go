@@ -60,8 +60,9 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 	return v, s.listening.Load() && s.hasPorts() && s.checkBroker(s.upstream) == nil
 }
 
-// pathListener connects with kcoord's account. It does not verify certificates, because the account need not trust what clients
-// trust. It logs in only at its own socket, which leads to its own broker.
+// pathListener returns the functions with which package clientpath tests a listener. They connect with kcoord's account. They do
+// not verify certificates, because the account need not trust the same ones as clients do. They log in only at this node's own
+// socket, which leads to its own broker.
 func (s *server) pathListener(l *clientListener) clientpath.Listener {
 	p := clientpath.Listener{Advertised: l.Advertised}
 	if len(s.clientListeners) > 1 {

@@ -46,7 +46,8 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 	}
 }
 
-// lastingProblem is like problem, but lets a handover end first.
+// lastingProblem is like problem. But if a node of a quorum has a problem, it waits briefly for a leader and checks again, so
+// that a handover does not count.
 func (s *server) lastingProblem(ctx context.Context) string {
 	if problem := s.problem(); problem == "" || s.quorum == nil {
 		return problem
@@ -66,7 +67,8 @@ func (s *server) timeProblems(ctx context.Context) {
 	}
 }
 
-// describePath waits briefly for the first attempt after a start, or after the broker's return.
+// describePath adds to c whether clients can reach the coordinator. After a start or the broker's return, it waits briefly for
+// the first result of package clientpath.
 func (s *server) describePath(ctx context.Context, c *adminpb.NodeCondition) {
 	ctx, cancel := context.WithTimeout(ctx, conditionTimeout/2)
 	defer cancel()
@@ -92,7 +94,8 @@ func (s *server) setup() string {
 	return "sidecar"
 }
 
-// describeBrokers asks a broker again, because the regular refresh needs some time to notice a frozen one.
+// describeBrokers adds the state of the brokers to c. It sends a new request, because the regular refresh needs some time to
+// notice a frozen broker.
 func (s *server) describeBrokers(ctx context.Context, sender cluster.Sender, c *adminpb.NodeCondition) error {
 	if err := s.checkBroker(s.upstream); err != nil {
 		return err

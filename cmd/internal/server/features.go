@@ -13,7 +13,8 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// startGuard starts the guard and the monitor of a coordinator.
+// startGuard starts package featureguard for a coordinator: the guard that checks changes of the cluster's features, and the
+// monitor that reports downgrades which bypass the guard.
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
 	o := featureguard.Options{Node: node, Brokers: sender, Log: s.log}
@@ -43,8 +44,8 @@ func (s *server) finalized() upgrade.Finalized {
 	return s.nodes.Finalized()
 }
 
-// noteFeaturesScope warns if kafka-features does not reach the cluster. It also copies the data's default to a file,
-// because kcoord check cannot open the log of a running kcoord.
+// noteFeaturesScope warns if kafka-features changes only kcoord's features, and not the cluster's. It also copies the default of
+// features.scope from the log to a file, because kcoord check cannot open the log of a running kcoord.
 func (s *server) noteFeaturesScope(f upgrade.Finalized) {
 	if s.isEmbedded || f.Epoch == 0 || s.isScopeNoted.Swap(true) {
 		return

@@ -14,7 +14,7 @@ import (
 // connectionLimitKeys are the settings with which a broker limits its connections. They are among config.SharedKeys.
 var connectionLimitKeys = []string{"max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides"}
 
-// mayBeFull reports whether a broker's limit of connections can cause an error of describeBrokers.
+// mayBeFull reports whether an error of describeBrokers may mean that a broker has reached its limit of connections.
 func mayBeFull(err error) bool { return isUnanswered(err) || errors.Is(err, errSlowBroker) }
 
 // nameConnectionLimits adds the brokers' last known connection limits to the node's status when a connection gets no answer. A

@@ -72,8 +72,8 @@ func (s *server) checkParts(check func(*upstream.Broker) error) error {
 	return nil
 }
 
-// checkBrokerUnlessAway is like checkBroker, but accepts a broker that has stopped responding. If it has never responded,
-// the settings may be wrong, and a rolling restart must stop.
+// checkBrokerUnlessAway is like checkBroker, but reports no error for a broker that responded earlier and has stopped responding.
+// A broker that has never responded is still an error: the settings may be wrong, and a rolling restart must stop.
 func (s *server) checkBrokerUnlessAway(b *upstream.Broker) error {
 	err := s.checkBroker(b)
 	select {
@@ -88,8 +88,9 @@ func (s *server) checkBrokerUnlessAway(b *upstream.Broker) error {
 
 var errBrokerAway = errors.New("the broker does not respond")
 
-// isUnanswered reports whether a broker has given no answer, as opposed to a refusal. A full broker or a proxy in front of a dead
-// one closes the connection, which also fails a TLS handshake or a login.
+// isUnanswered reports whether a broker has given no answer, as opposed to a refusal. A closed connection counts as no answer,
+// even during a TLS handshake or a login. A broker at its limit of connections closes them, and so does a proxy in front of a
+// dead broker.
 func isUnanswered(err error) bool {
 	return errors.Is(err, errBrokerAway) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -31,7 +31,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// serveHTTP serves the HTTP port, or else the port for the page of kcoord dev.
+// serveHTTP serves the HTTP port. If there is none, it serves the port that kcoord dev opens for the web page.
 func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 	socket, mux := cmp.Or(l.http, l.page), http.NewServeMux()
 	if socket == nil {
@@ -53,7 +53,8 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 		s.onClose(func(context.Context) error { page.Close(); return nil })
 	}
 	h := newHTTP(mux)
-	// Close does not wait for requests, because monitoring repeats them. With HTTPS, it closes the socket twice, and reports that.
+	// Close does not wait for requests in flight, because monitoring repeats them. Ignore its error: with HTTPS, it closes the
+	// socket twice, and the second close fails.
 	s.onClose(func(context.Context) error { _ = h.Close(); return nil })
 	s.serve("http", func() error { return access.Serve(h, limitConnections(socket, s.fileLimits.http)) })
 }
@@ -162,7 +163,8 @@ func newHTTP(mux *http.ServeMux) *http.Server {
 	}
 }
 
-// catchPanics sees panics before net/http, which would also recover from those of the coordinator.
+// catchPanics handles panics before net/http sees them. net/http would recover from all panics, even from those of the
+// coordinator, which must end the process.
 func catchPanics(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if panics.Catch(func() { h.ServeHTTP(w, r) }) != nil {
@@ -175,8 +177,8 @@ func catchPanics(h http.Handler) http.Handler {
 // because the registry would need half a kilobyte for each series.
 type metricsHandler struct {
 	gatherer prometheus.Gatherer
-	// lag returns the lag, or nil if it is not computed yet. On a follower it returns false. Without lag metrics the field
-	// is nil.
+	// lag returns the latest lag, or nil if it is not computed yet. On a follower, isLeader is false. The field itself is nil if
+	// lag metrics are off.
 	lag func(context.Context) (_ *lag.Snapshot, isLeader bool)
 	// topic returns a topic from the view, or nil.
 	topic func(name string) *upstream.Topic

@@ -13,7 +13,8 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// watchIsolation runs until the shutdown. systemd does not ask /livez, so under its drop-ins an isolated sidecar exits.
+// watchIsolation checks until the shutdown whether the quorum works without this sidecar. /livez reports such isolation, but
+// systemd does not ask /livez. So with kcoord's systemd drop-ins, an isolated sidecar exits.
 func (s *server) watchIsolation() {
 	if s.quorum == nil || !s.isSidecar() {
 		s.isolation.Skip()
@@ -36,8 +37,8 @@ func (s *server) watchIsolation() {
 	s.onClose(func(context.Context) error { cancel(); running.Wait(); return nil })
 }
 
-// standing asks the other sidecars if this node has no leader. It uses their client ports, because the quorum ports may
-// be the problem.
+// standing finds out whether the quorum works without this node. If this node has no leader, it asks the other sidecars whether
+// they have one. It uses their client ports, because the quorum ports may be the problem.
 func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // an unmoved broker does not need its sidecar
 		return sidecars.Connected
@@ -71,8 +72,9 @@ func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 	return sidecars.NoEvidence
 }
 
-// neededConfirmations returns how many other voters must have a leader. A voter that cannot pass requests on may still
-// replicate, and the quorum may depend on that.
+// neededConfirmations returns how many other voters must report a leader before this node counts as isolated. A voter that cannot
+// pass requests to the leader may still replicate the log, and the quorum may depend on that. In that case, the confirming voters
+// must form a majority without this node.
 func neededConfirmations(s quorum.Status) int {
 	if s.HasLeader && s.Role != quorum.Observer {
 		return len(s.Voters)/2 + 1
@@ -104,7 +106,8 @@ func (q *quorumNode) otherVoters(status quorum.Status) map[int32][]peerPort {
 	return all
 }
 
-// otherSidecars returns the ports to probe. A node with an empty log knows no voters, and tries the other brokers.
+// otherSidecars returns the ports of the other sidecars, by node. A node with an empty log knows no voters, so it uses the other
+// brokers' addresses.
 func (q *quorumNode) otherSidecars(status quorum.Status) map[int32][]peerPort {
 	all := q.otherVoters(status)
 	if len(all) > 0 {

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/net/heldsocket"
 )
 
-// listeners are the open ports. All may be nil. kafka belongs to the first client listener. kcoord dev and kcoord watch
-// open page if the setting http is absent.
+// listeners are the open ports. Each field may be nil. The field kafka belongs to the first client listener. The field page is
+// the port for the web page, which kcoord dev and kcoord watch open if the setting http is absent.
 type listeners struct{ kafka, admin, http, page net.Listener }
 
 func (s *server) openListeners() (l listeners, err error) {
@@ -58,7 +58,7 @@ func (s *server) openListeners() (l listeners, err error) {
 	return l, nil
 }
 
-// printsPage reports whether the page is on by default.
+// printsPage reports whether the web page is on by default, as it is for kcoord dev and kcoord watch.
 func (s *server) printsPage() bool { return s.isEmbedded || s.config.WatchesOnly }
 
 // addressOf returns the address of a listener. For a nil listener, it returns the argument off.

@@ -121,8 +121,8 @@ func histogram(d *prometheus.Desc, h pebblelog.Histogram) prometheus.Metric {
 	return prometheus.MustNewConstHistogram(d, n, h.Sum, cumulative)
 }
 
-// registry sees the panics of collectors before Prometheus's library, which would also recover from those of the
-// coordinator.
+// registry handles the panics of collectors before Prometheus's library sees them. That library would recover from all panics,
+// even from those of the coordinator, which must end the process.
 type registry struct{ *prometheus.Registry }
 
 func (r registry) MustRegister(all ...prometheus.Collector) {

@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
-// The first three metrics have the names and labels of kafka_exporter. It has none for the state.
+// The first three metrics have the names and labels of kafka_exporter. That exporter has no metric for a group's state.
 var (
 	gaugeMembers   = lagGauge{"kafka_consumergroup_members", "consumergroup", "Members of a group."}
 	gaugeOffsetSum = lagGauge{"kafka_consumergroup_current_offset_sum", "consumergroup,topic", "Sum of a group's committed offsets in a topic."}
@@ -15,8 +15,8 @@ var (
 	gaugeLateAfter = lagGauge{"kcoord_group_late_after_seconds", "consumergroup", "The time that `lag.rules` gives a group. Infinite for the groups of console tools."}
 )
 
-// manyGroups is the number of groups above which writeActivity skips those without members, unless the operator has asked for partitions.
-// Their series would more than double a scrape.
+// manyGroups is the number of groups above which writeActivity skips groups without members, because their series would more than
+// double a scrape. It skips none if the operator has asked for metrics of single partitions.
 const manyGroups = 100_000
 
 // writeActivity writes the members, the state and the committed offsets of groups.
@@ -61,7 +61,8 @@ func writeActivity(w *bufio.Writer, s *lag.Snapshot) {
 	})
 }
 
-// writeRules writes the groups' own times, which the alerts compare with the lag.
+// writeRules writes the lag threshold in seconds that the setting lag.rules gives each group. Alerts compare it with the group's
+// lag.
 func writeRules(w *bufio.Writer, s *lag.Snapshot) {
 	writeGroups(w, s, gaugeLateAfter, func(lines, prefix []byte, g *lag.Group) []byte {
 		if s.IsThrowaway(g) {

@@ -87,7 +87,7 @@ func writeLag(w *bufio.Writer, s *lag.Snapshot, findTopic func(name string) *ups
 	})
 }
 
-// writeFindings writes the findings of all groups, also of those that are gone.
+// writeFindings writes the problems that kcoord has found in each group, including groups that no longer exist.
 func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
 	header := gaugeFindings.header()
 	prefix := gaugeFindings.name + `{consumergroup="`
@@ -156,7 +156,8 @@ func labelOf(id string) (_ string, isValid bool) {
 	return id, true
 }
 
-// writeGroups writes the lines of each group's outline. Each line begins with prefix, which ends with the group's id.
+// writeGroups writes one metric for all groups. appendLines adds the lines of one group. Each line begins with prefix, which ends
+// with the group's id.
 func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines func(lines, prefix []byte, g *lag.Group) []byte) {
 	header, prefix := gauge.header(), []byte(gauge.name+`{consumergroup="`)
 	beforeID := len(prefix)
@@ -182,7 +183,8 @@ func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines f
 	}
 }
 
-// appendTopic ends the value of a label, and begins the next one. Names of existing topics need no escapes.
+// appendTopic closes the value of the previous label, and appends the label topic without its closing quote. Names of existing
+// topics need no escapes.
 func appendTopic(line []byte, topic string) []byte {
 	return append(append(line, `",topic="`...), topic...)
 }
@@ -191,7 +193,7 @@ func appendPartition(line []byte, topic string, partition int32) []byte {
 	return appendTopic(strconv.AppendInt(append(line, `",partition="`...), int64(partition), 10), topic)
 }
 
-// appendNumber ends the value of a label, and appends the rest of its line.
+// appendNumber closes the value of the last label, and ends the line with the sample n.
 func appendNumber(line []byte, n int64) []byte {
 	return append(strconv.AppendInt(append(line, `"} `...), n, 10), '\n')
 }
@@ -201,7 +203,8 @@ func appendRecords(line []byte, t lag.Total) []byte {
 	return appendNumber(line, records)
 }
 
-// appendSeconds is like appendNumber. It rounds to tenths, which is finer than the estimate.
+// appendSeconds is like appendNumber, for the lag in seconds. It rounds to tenths of a second, which is more precise than the
+// estimate of the lag.
 func appendSeconds(line []byte, t lag.Total) []byte {
 	millis, _ := t.Age()
 	tenths := (millis + 50) / 100

@@ -93,7 +93,7 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// goneNodes returns the broker of each node that is gone, or "".
+// goneNodes maps each member of the quorum that is gone to the id of its broker, or to "" if that is unknown.
 func goneNodes(s quorum.Status) map[int32]string {
 	gone := map[int32]string{}
 	for _, m := range slices.Concat(s.Observers, s.Voters) {

@@ -20,8 +20,8 @@ import (
 // nodes passes calls to the coordinator. A single kcoord has one coordinator.Node. A node of a quorum has one for each
 // term in which it leads.
 type nodes struct {
-	// latest stays set after its term, because a closed node refuses requests by itself. The admin API uses it only
-	// after this process has led.
+	// latest is the coordinator of the latest term in which this process has led. It stays set after that term, because a closed
+	// coordinator refuses requests by itself. The admin API uses it only after this process has led.
 	latest atomic.Pointer[coordinator.Node]
 	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
 	marker atomic.Pointer[backup.Marker]    // for the log of latest
@@ -112,7 +112,8 @@ func (n *nodes) txnStats() coordinator.TxnStats {
 	return coordinator.TxnStats{}
 }
 
-// drainWrites does nothing on a follower, whose writes the leader counts.
+// drainWrites calls DrainWrites on the open coordinator. It does nothing on a follower, because the leader tracks a follower's
+// writes in flight.
 func (n *nodes) drainWrites(ctx context.Context) (resume func()) {
 	if node := n.open.Load(); node != nil {
 		return node.DrainWrites(ctx)

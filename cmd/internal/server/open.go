@@ -35,7 +35,8 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	if l.kafka != nil {
 		advertised = s.clientListeners[0].address()
 	}
-	// Only a signal during the start fails the writes that wait for space. Later, clients must be drained first.
+	// A signal during startup fails the writes that wait for disk space. A later signal does not, because clients must be drained
+	// first.
 	waiting, endWaiting := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, endWaiting)()
 	if err := s.openStorage(waiting); err != nil {

@@ -2,8 +2,8 @@ package server
 
 import "github.com/kcoord/kcoord/internal/net/splice"
 
-// fileLimits divides the process's limit of open files. Clients get most of it, but never the part that the log needs.
-// 0 means no limit, except for pipes.
+// fileLimits divides the process's limit of open files. Clients get most of it, but never the part that the log needs. In all
+// fields but pipes, 0 means no limit.
 type fileLimits struct {
 	sockets int // connections of Kafka clients, and connections to the broker for them
 	pipes   int // pipes that splice long requests and responses; without one, kcoord copies them
@@ -18,7 +18,8 @@ const (
 	maxReserved = 2000 // twice as many as pebble opens
 )
 
-// filesPerPipe gives pipes at most a sixteenth of the clients' part, because each takes two files.
+// filesPerPipe allows one pipe for every 32 files that clients may use. A pipe takes two files, so pipes take at most a sixteenth
+// of those files.
 const filesPerPipe = 32
 
 func divideFileLimit(limit int) fileLimits {

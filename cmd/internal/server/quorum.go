@@ -142,7 +142,8 @@ func (q *quorumNode) serve(a *admin.Server) {
 	q.s.onClose(func(ctx context.Context) error { q.handOver(ctx); return nil })
 }
 
-// toolBrokers lets tools on the quorum port authenticate as on the first listener with SASL or with mutual TLS.
+// toolBrokers returns the connections to brokers with which the quorum port authenticates Kafka's tools. Tools log in as they
+// would on the first listener with SASL, or on the first one with mutual TLS.
 func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	b.HostACLs = q.s.upstream.HostACLs
 	for _, l := range slices.Backward(q.s.clientListeners) {
@@ -163,7 +164,8 @@ const linger = 4 * time.Second
 
 // handOver passes the leadership to another voter, and gives the clients time to find that voter.
 func (q *quorumNode) handOver(ctx context.Context) {
-	// The clients of coordinator brokers follow the partitions of the internal topics, and not the leader.
+	// With coordinator brokers, clients need not move: they connect to the leaders of the internal topics' partitions, whichever
+	// node leads the quorum.
 	mustClientsMove := q.s.isGateway() || (q.replica.Status().Role == quorum.Leader && !q.s.layout.HasDataBrokers())
 	if q.s.isGateway() {
 		q.announceLeaving(ctx)
@@ -207,7 +209,7 @@ func (q *quorumNode) Change(ctx context.Context, c upgrade.Change) (*upgrade.Res
 	return q.s.nodes.Change(ctx, c)
 }
 
-// checkVersion refuses a version that the build of a member does not know.
+// checkVersion returns an error if a member of the quorum runs a release that does not know this metadata.version.
 func (q *quorumNode) checkVersion(to metadataversion.Target) error {
 	<-q.opened
 	return q.replica.CheckVersion(int16(to.Version))

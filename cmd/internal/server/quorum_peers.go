@@ -41,18 +41,19 @@ type info struct {
 	EarlierBroker *int32 `json:"earlierBroker,omitempty"`
 	// Level is always 2, and only 0.7.0 reads it. Without it, a leader of that release could claim the broker's groups.
 	Level int `json:"level,omitempty"`
-	// Key lets the node's own requests pass the other sidecars.
+	// Key is the fingerprint of the node's key. With that key, other sidecars forward the node's own requests to their brokers.
 	Key nodekey.Fingerprint `json:"key,omitempty"`
-	// Silent has the node ids of the voters that do not answer this node, if it leads.
+	// Silent lists the node ids of the voters that do not answer this node. Only a leader fills it.
 	Silent []int32 `json:"silent"`
 	// HasDataBrokers asks the followers to relay requests for the coordinator, if this node leads.
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
-	// ClosedPorts lists the ports that were removed from Ports. They may open again while the node that reads this info is cut
-	// off.
+	// ClosedPorts lists the ports that were removed from Ports. A node that is cut off still probes them, because it would not
+	// learn that they have opened again.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
-	// Claims has the entries of Ports that clients must keep getting until their producers are drained: see package reroute.
+	// Claims lists the entries of Ports that all gateways must keep giving to clients, until the producers at these ports are
+	// drained: see package reroute.
 	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
 	// Missed lists the running brokers that this node cannot reach.
 	Missed []int32 `json:"missed"`
@@ -60,11 +61,11 @@ type info struct {
 	Shared *sidecars.SharedPorts `json:"shared,omitempty"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
-	// Address tells whether clients find the node.
+	// Address tells whether the address that clients get for the node leads to it.
 	Address clientpath.Verdict `json:"address,omitempty"`
 }
 
-// parsedInfo saves parsing the leader's info for each request.
+// parsedInfo caches the leader's info, so that it is not parsed for each request.
 type parsedInfo struct {
 	raw []byte
 	info
@@ -118,7 +119,7 @@ func latestBrokerOf(m quorum.Member) int32 {
 	}
 }
 
-// earlierBroker returns the broker that the roster has for this node, or nil.
+// earlierBroker returns this node's broker according to the quorum's list of members, or nil.
 func earlierBroker(s quorum.Status) *int32 {
 	for _, m := range slices.Concat(s.Voters, s.Observers) {
 		if m.Node != s.Self.Node {
@@ -135,8 +136,8 @@ func (i info) peer(node int32) kafka.Peer {
 	return kafka.Peer{Node: node, Broker: i.Broker, Address: proxy.Address{Host: i.Host, Port: i.Port}, Listeners: i.Listeners}
 }
 
-// clientAddress returns the address that other nodes give to clients. They cannot use the host that the client has
-// connected to, so the host of the quorum port replaces 0.0.0.0.
+// clientAddress returns the address that other nodes give to clients for this node. If the advertised host is 0.0.0.0, the host
+// of the quorum port replaces it. Other nodes cannot use the host that the client has connected to, because that is their own.
 func clientAddress(advertised, quorumHost string) (proxy.Address, error) {
 	host, port, err := net.SplitHostPort(advertised)
 	number, portErr := strconv.Atoi(port)
@@ -159,7 +160,7 @@ func (q *quorumNode) ownInfo() info {
 	return i
 }
 
-// sharedInfo adds the fields that no request needs to ownInfo.
+// sharedInfo returns the complete info that this node publishes: ownInfo, plus the fields that are not needed to answer clients.
 func (q *quorumNode) sharedInfo(silent ...int32) info {
 	i := q.ownInfo()
 	in := func(d, unit time.Duration) string { return strconv.FormatInt(int64(d/unit), 10) }
@@ -214,8 +215,9 @@ func hasKey(members []quorum.Member, key nodekey.Fingerprint) bool {
 	return slices.ContainsFunc(members, func(m quorum.Member) bool { return infoOf(m).Key == key })
 }
 
-// Standbys implements kafka.Quorum. A dead voter in Metadata would make clients fail to list groups, and only the leader
-// knows which voters run. Followers name the same ones, because aiokafka fails if two nodes list different brokers.
+// Standbys implements kafka.Quorum. It leaves out dead voters, because a dead voter in Metadata would make clients fail to list
+// groups. Only the leader knows which voters run. Followers return the same voters as the leader, because aiokafka fails if two
+// nodes list different brokers.
 func (q *quorumNode) Standbys() []kafka.Peer {
 	if live := q.standbys.Load(); live != nil && q.roles.hasLeader() {
 		return *live
@@ -289,7 +291,7 @@ func (q *quorumNode) describe() (quorum.Description, bool) {
 	return d, err == nil
 }
 
-// updateStandbys stores the running voters. A leader returns those that do not answer it.
+// updateStandbys stores which voters are running. On the leader, it also returns the voters that do not answer.
 func (q *quorumNode) updateStandbys() (silent []int32) {
 	d, leads := q.describe()
 	if !leads {
@@ -305,7 +307,8 @@ func (q *quorumNode) updateStandbys() (silent []int32) {
 	}
 	var live []quorum.Member
 	isNewTerm := time.Since(q.roles.current().since) < briefSilence
-	// Silence counts only while a majority answers. Otherwise the leader itself may be cut off, and must not draw all clients to its ports.
+	// A voter counts as silent only while a majority answers. Otherwise the leader itself may be cut off, and must not draw all
+	// clients to its ports.
 	heardAt := majorityHeardAt(d.Voters)
 	for _, v := range d.Voters {
 		switch silence := heardAt.Sub(v.LastFetch); {
@@ -336,7 +339,8 @@ func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters
 		i := infoOf(m)
-		// A sidecar reaches its broker even if the sidecar itself is cut off. This must not make it the coordinator.
+		// A sidecar reaches its own broker even if the sidecar is cut off. That must not make it the coordinator, so its broker
+		// counts as missed for it too if this node cannot reach that broker.
 		if i.Missed != nil && slices.Contains(own.Missed, i.Broker) && !slices.Contains(i.Missed, i.Broker) {
 			i.Missed = append(i.Missed, i.Broker)
 		}

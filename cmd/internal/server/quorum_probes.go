@@ -12,13 +12,13 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// A gateway that is cut off from its quorum must send its clients away. If it named its own ports for all brokers, they would
-// have all their connections there, and never find the coordinator.
+// A gateway that is cut off from its quorum must send its clients to other gateways. If it named its own ports for all brokers,
+// the clients would have all their connections at this gateway, and would never find the coordinator.
 
 const (
 	probeInterval = time.Second
-	// lateProbeInterval follows the first earlyProbes rounds. Each probe costs a connection, and gateways that refuse this one's
-	// certificate log it.
+	// lateProbeInterval replaces probeInterval after the first earlyProbes rounds. Each probe costs a connection, and a gateway
+	// that refuses this node's certificate logs each attempt.
 	lateProbeInterval = 5 * time.Second
 	earlyProbes       = 10
 )
@@ -78,8 +78,8 @@ func (q *quorumNode) gatewaysToProbe() (gateways []otherGateway) {
 	return gateways
 }
 
-// workingPorts has the brokers' ports at other gateways, while this gateway has no leader. A port works if it reports a leader,
-// or if probePort still waits for its election.
+// workingPorts tracks which brokers' ports at other gateways work while this gateway has no leader. A port works if its gateway
+// reports a leader, or if probePort still waits for that gateway's election.
 type workingPorts struct {
 	probe        probeFunc
 	electionWait time.Duration
@@ -126,8 +126,9 @@ func (w *workingPorts) startUnlessPending(nodeOrAddress any, probe func()) {
 	})
 }
 
-// probeGateway tries each broker's port, because a gateway closes the port of a broker that it cannot reach. To save connections,
-// a gateway without working ports must first report a leader on a bootstrap port.
+// probeGateway probes each broker's port at another gateway, because a gateway closes the port of a broker that it cannot reach.
+// If none of these ports works yet, it probes them only after a bootstrap port of that gateway has reported a leader. That saves
+// connections.
 func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	hasWorkingPort := slices.ContainsFunc(g.brokerPorts, func(p peerPort) bool { return w.has(p.address) })
 	if !hasWorkingPort && !reportsLeader(ctx, w.probe, g.bootstrapPorts) {

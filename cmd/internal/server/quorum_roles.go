@@ -126,7 +126,8 @@ func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err e
 	}, nil
 }
 
-// drain prepares a handover. A new leader first opens its coordinator, which has the result of the previous drain.
+// drain prepares a handover by draining the writes in flight. On a new leader, it first waits until the coordinator is open,
+// because that coordinator has the result of the previous leader's drain.
 func (q *quorumNode) drain(ctx context.Context) (resume func()) {
 	q.roles.await(ctx, func(r *role) bool { return r.node != nil })
 	return q.s.nodes.drainWrites(ctx)
@@ -199,10 +200,12 @@ func (q *quorumNode) leaderToFollow() (string, storage.Term) {
 const (
 	// sessionBackoff is the pause between two sessions with the same leader.
 	sessionBackoff = 50 * time.Millisecond
-	// forwardGrace is how long forwarded admin calls may outlast their term. A transfer is answered after the term.
+	// forwardGrace is how long forwarded admin calls may outlast their term. A call that transfers the leadership is answered
+	// only after the term has ended.
 	forwardGrace = 3 * time.Second
-	// silentLeaderGrace extends the members' first sessions after a leader has gone silent with open connections, because its clients
-	// still wait for it. Kafka gives them the same time: it replaces such a broker only after broker.session.timeout.ms.
+	// silentLeaderGrace extends the first sessions of group members after a leader has gone silent without closing its
+	// connections, because its clients still wait for that leader. Kafka gives them the same time: it replaces such a broker only
+	// after broker.session.timeout.ms.
 	silentLeaderGrace = 9 * time.Second
 )
 

@@ -38,16 +38,18 @@ func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 	return ports
 }
 
-// AgreesOnAddresses tells package kafka whether all voters divide the brokers.
+// AgreesOnAddresses implements kafka.Quorum. It reports whether all voters take part in dividing the brokers, and so give clients
+// the same addresses.
 func (q *quorumNode) AgreesOnAddresses() bool { return q.agreesOnAddresses.Load() }
 
-// rosterAge tracks since when this node may have missed changes of the voters.
+// rosterAge tracks for how long this node's list of voters may have been out of date.
 type rosterAge struct {
 	applied   uint64
 	currentAt time.Time
 }
 
-// update returns 0 while the node follows a leader's log. A node with a full disk has a leader, but applies nothing.
+// update returns for how long the list of voters may have been out of date. That is 0 while the node keeps applying a leader's
+// log. Having a leader is not enough, because a node with a full disk applies nothing.
 func (r *rosterAge) update(s quorum.Status, now time.Time) time.Duration {
 	if s.HasLeader && (s.Lag == 0 || s.Applied != r.applied) {
 		r.applied, r.currentAt = s.Applied, now
@@ -55,7 +57,8 @@ func (r *rosterAge) update(s quorum.Status, now time.Time) time.Duration {
 	return now.Sub(r.currentAt)
 }
 
-// electionWait is how long the routes outlast a leader. The voters need up to two fetch timeouts to begin an election.
+// electionWait is how long a gateway keeps the brokers' addresses unchanged after it has lost its leader. The voters need up to
+// two fetch timeouts to begin an election.
 func (q *quorumNode) electionWait() time.Duration {
 	return 2*q.s.config.Quorum.FetchTimeout + maxElection
 }
@@ -106,8 +109,8 @@ func (q *quorumNode) Gate(listener string, broker int32) *reroute.Gate {
 	return gate.(*reroute.Gate)
 }
 
-// gateState compares the address of this gateway's port with the address that its broker is assigned to, and with the one that
-// clients get.
+// gateState returns the state of the gate at a broker's port. own is the address of this gateway's port, assigned is the address
+// that the broker is assigned to, and named is the address that clients get.
 func gateState(own, assigned, named proxy.Address) reroute.State {
 	switch {
 	case assigned == proxy.Address{}:
@@ -120,7 +123,7 @@ func gateState(own, assigned, named proxy.Address) reroute.State {
 	return reroute.Moved
 }
 
-// claims returns those of this gateway's ports whose gates claim their brokers.
+// claims returns the ports of this gateway that clients must keep getting for their brokers: see reroute.Gate.IsClaimed.
 func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string]map[int32]proxy.Address {
 	claims := map[string]map[int32]proxy.Address{}
 	for listener, open := range ports {
@@ -133,7 +136,8 @@ func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string
 	return claims
 }
 
-// withClaims returns the addresses that clients get. A broker keeps its old address while that gateway claims it.
+// withClaims returns the brokers' addresses that clients get. These are the assigned addresses, except that a broker stays at its
+// old gateway while that gateway still claims it to drain its producers.
 func withClaims(assigned map[int32]proxy.Address, voters []info, listener string) map[int32]proxy.Address {
 	named := maps.Clone(assigned)
 	for _, v := range voters {
@@ -146,8 +150,8 @@ func withClaims(assigned map[int32]proxy.Address, voters []info, listener string
 	return named
 }
 
-// votersToRoute returns the voters in the order of their ids. It clears the ports of those that cannot serve. A voter that
-// shuts down keeps its claims.
+// votersToRoute returns the voters in the order of their ids. It clears the ports of voters that cannot serve clients. A voter
+// that shuts down keeps its claims, so that it can drain its producers.
 func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	silent := infoOf(s.Leader).Silent
 	for _, v := range s.Voters {
@@ -165,7 +169,8 @@ func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	return voters, true
 }
 
-// routes returns the address of each broker on a listener. If a broker's usual voter has no port for it, the others take turns.
+// routes assigns each broker on a listener to a voter's port, and returns these addresses. The broker's id selects the voter. If
+// that voter has no port for some of its brokers, they are spread over the other voters.
 func routes(voters []info, listener string) map[int32]proxy.Address {
 	candidates := map[int32][]proxy.Address{}
 	for _, v := range voters {

@@ -19,7 +19,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// inspectInterval is how often a sidecar updates what it says about a shared port. Package kafka takes and releases the port.
+// inspectInterval is how often a sidecar checks and reports the state of a port that it shares with its broker. Package kafka
+// takes and releases the port.
 const inspectInterval = 500 * time.Millisecond
 
 // sharedPort is the port of a listener with sidecar.takes.port.
@@ -27,7 +28,8 @@ type sharedPort struct {
 	*account.SharedPort
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
 
-	// cleared is the socket of the moved broker for which kcoord may open the port. A restart of the broker makes a new one.
+	// cleared is the broker's socket at its new address, once kcoord has checked that it may open the port in front of it. A
+	// restarted broker has a new socket, which needs a new check.
 	cleared atomic.Pointer[localuser.Socket]
 
 	// Only inspect uses these fields.
@@ -41,7 +43,8 @@ func (p *sharedPort) mayOpen() bool {
 	return hasMoved && cleared != nil && *cleared == socket
 }
 
-// sharePort replaces openPort. It leaves the port to the broker.
+// sharePort replaces openPort for a listener that shares its port with the broker. It does not listen yet, so the broker can keep
+// the port.
 func (l *clientListener) sharePort() error {
 	addr, err := net.ResolveTCPAddr("tcp", l.config.Listen)
 	if err != nil {
@@ -59,14 +62,14 @@ func (l *clientListener) sharePort() error {
 	return nil
 }
 
-// hasPort reports whether no other process can listen on the listener's port.
+// hasPort reports whether kcoord holds the listener's port, so that no other process can listen on it.
 func (l *clientListener) hasPort() bool { return l.shared == nil || l.socket.IsAccepting() }
 
 func (s *server) hasPorts() bool {
 	return !slices.ContainsFunc(s.clientListeners, func(l *clientListener) bool { return !l.hasPort() })
 }
 
-// finding returns the zero value for a port that is not shared.
+// finding returns the result of the latest inspection of a shared port. It returns the zero value for a port that is not shared.
 func (l *clientListener) finding() account.Finding {
 	if l.shared == nil || l.shared.latest.Load() == nil {
 		return account.Finding{}
@@ -84,7 +87,7 @@ func (s *server) portsAtBroker() (addresses []string) {
 	return addresses
 }
 
-// portMistake returns the first mistake of a shared port, or nil.
+// portMistake returns the first configuration mistake that an inspection of the shared ports has found, or nil.
 func (s *server) portMistake() error {
 	for _, l := range s.clientListeners {
 		if err := l.finding().Mistake; err != nil {
@@ -94,7 +97,7 @@ func (s *server) portMistake() error {
 	return nil
 }
 
-// sharedPorts returns nil without sidecar.takes.port.
+// sharedPorts returns the state of the shared ports, or nil without the setting sidecar.takes.port.
 func (s *server) sharedPorts() *sidecars.SharedPorts {
 	if !s.config.TakesPort {
 		return nil
@@ -122,7 +125,7 @@ func (s *server) watchSharedPorts() {
 	s.onClose(func(context.Context) error { cancel(); running.Wait(); return nil })
 }
 
-// inspect logs only changes.
+// inspect checks where the broker of a shared port listens, and stores the result. It logs only changes.
 func (s *server) inspect(ctx context.Context, l *clientListener) {
 	hadPort, fileMistake := l.hasPort(), s.clearPort(l)
 	before, now := l.finding(), l.shared.Inspect(ctx)

@@ -68,8 +68,8 @@ func (q *quorumNode) LeaderSeesDataBrokers() bool {
 	return ok && i.HasDataBrokers
 }
 
-// unservedListeners returns the listeners for clients that the broker has besides those of its sidecar. Without sidecar.takes.port,
-// kcoord's account may have a listener of its own.
+// unservedListeners returns the broker's client listeners that its sidecar does not stand in front of. Without
+// sidecar.takes.port, kcoord's account may have a listener of its own, which does not count.
 func (s *server) unservedListeners(f *sidecars.Facts) []string {
 	c, _ := s.upstream.Cluster()
 	if !f.HasSidecar(c.NodeID) { // status reports that instead

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
-// statusReader returns the reader of all that needs attention, on this node and on the others.
+// statusReader returns a reader of the problems that need an operator's attention, on this node and on the others.
 func (s *server) statusReader(a *admin.Server) health.Reader {
 	r := health.Reader{API: cli.NewAPI(a.Reader()), Hanging: &s.hanging}
 	if s.quorum != nil {

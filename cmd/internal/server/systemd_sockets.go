@@ -23,7 +23,8 @@ func adoptSockets(c config.Config) error {
 	return checkSockets(c, sockets)
 }
 
-// checkSockets returns an error if kcoord would not listen on a socket, because its clients would wait forever.
+// checkSockets returns an error if systemd has passed a socket that kcoord would not serve, because clients of that socket would
+// wait forever.
 func checkSockets(c config.Config, sockets []*net.TCPAddr) error {
 	addresses := []string{c.Admin, c.HTTP}
 	for _, l := range c.Listeners {
@@ -57,8 +58,9 @@ func mayBeBrokerPort(c config.Config, socket *net.TCPAddr) bool {
 	})
 }
 
-// refuseUnknownBrokers makes a gateway's held ports refuse connections until their brokers appear. It first waits for
-// the list of brokers, because clients of live brokers have been waiting at their ports during the restart.
+// refuseUnknownBrokers makes the gateway's ports that systemd holds refuse connections until their brokers appear. It first waits
+// for the list of brokers, so that it does not refuse the clients of live brokers, which have been waiting at their ports during
+// the restart.
 func (s *server) refuseUnknownBrokers(ctx context.Context) {
 	select {
 	case <-s.upstream.Ready():

@@ -1,8 +1,8 @@
-// Package nodekey proves to a sidecar that a connection comes from a node of its quorum. Any client can choose the client
-// id of kcoord's own requests.
+// Package nodekey proves to a sidecar that a connection comes from a node of its quorum. The client id is no proof, because any
+// client can choose the one that kcoord uses for its own requests.
 //
-// Each process has a random key, and shares its fingerprint with the quorum. It sends the key in a tagged field of
-// ApiVersions, which brokers ignore. So the proof needs neither SASL nor TLS, and no setting.
+// Each process has a random key, and shares its fingerprint with the quorum. It sends the key in a tagged field of ApiVersions,
+// which brokers ignore. So the proof needs neither SASL nor TLS, and no setting.
 package nodekey
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// tag is far above the tags of Kafka, which counts from 0.
+// tag is the tagged field that carries the key. It is far above Kafka's own tags, which count from 0.
 const tag = 0x6b63
 
 var key = []byte(rand.Text())

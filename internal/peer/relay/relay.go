@@ -37,8 +37,8 @@ type Layout interface {
 	HasDataBrokers() bool
 	// HasSidecar reports whether clients reach kcoord at a broker's address.
 	HasSidecar(broker int32) bool
-	// NamesOtherSidecar reports whether the brokers send the clients of a group or transactional id to the sidecar of a broker
-	// other than the given one.
+	// NamesOtherSidecar reports whether the brokers name another sidecar than this broker's as the coordinator of a group or
+	// transactional id.
 	NamesOtherSidecar(name entity.Name, broker int32) bool
 }
 
@@ -55,7 +55,8 @@ type Request struct {
 	// KeepsEpoch is always true. Without it, a leader of release 0.7.0 would end producers during an upgrade.
 	KeepsEpoch bool
 
-	// KafkaJSSigns keeps its name, because gob drops a renamed field. Use IsGuarded and SetUnguarded.
+	// KafkaJSSigns is 0 if the guards against late requests apply to the client. It keeps its name, because gob drops a renamed
+	// field. Use IsGuarded and SetUnguarded.
 	KafkaJSSigns int
 }
 
@@ -65,7 +66,7 @@ func (r *Request) IsGuarded() bool { return r.KafkaJSSigns == 0 }
 // SetUnguarded exempts the client from the guards.
 func (r *Request) SetUnguarded() { r.KafkaJSSigns = 1 }
 
-// Question is a request for the client's connection to the broker.
+// Question is a request that the leader asks a follower to send on the client's connection to the broker.
 type Question struct {
 	Conn         uint64
 	Purpose      Purpose
@@ -109,7 +110,7 @@ type Leader interface {
 // Handler is the leader's Kafka server during one term.
 type Handler interface {
 	NumberConn() uint64
-	// Open does not block.
+	// Open creates the leader's end of a relayed connection. It does not block.
 	Open(first Request, broker Asker) (Conn, error)
 }
 

@@ -22,7 +22,8 @@ var (
 	txnDenied     = kerr.TransactionalIDAuthorizationFailed.Code
 )
 
-// Broker returns the error code for a name. It gets the codes that Kafka returns with and without the right.
+// Broker is a fake broker that chooses the error code for a resource name. The arguments allowed and denied are the codes that
+// Kafka returns to a client with and without the right.
 type Broker func(name string, allowed, denied int16) int16
 
 // Allowing returns a broker that grants all rights on some names, and no rights on the others.

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Topic has the name of a topic for old versions, and its id for new ones.
+// Topic identifies a topic: by name in old request versions, and by id in new ones.
 type Topic struct {
 	Name string
 	ID   [16]byte

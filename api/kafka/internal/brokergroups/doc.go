@@ -1,25 +1,26 @@
 // Package brokergroups handles the requests of streams groups (KIP-1071) and share groups (KIP-932). Only the broker
-// coordinates these groups, but they share their names with kcoord's groups.
+// coordinates these groups, but their group ids are in the same namespace as those of kcoord's groups.
 //
 // # Requests that create a group
 //
-// FindCoordinator does not name the type of a group, so a client with a new name is sent to kcoord. Its first heartbeat
-// claims the name for the broker. If another broker is the coordinator, the client gets NOT_COORDINATOR, and its next
-// FindCoordinator is passed through.
+// FindCoordinator does not name the type of a group, so a client with a new group id is sent to kcoord. Its first heartbeat
+// makes the broker the owner of that id (a claim). If another broker is the coordinator, the client gets NOT_COORDINATOR, and
+// its next FindCoordinator is passed through.
 //
-// As in Kafka, an empty classic group can become a streams group. kcoord first gives it back with its offsets. For its
-// other groups, kcoord answers GROUP_ID_NOT_FOUND.
+// As in Kafka, an empty classic group can become a streams group. kcoord first gives that group and its offsets back to the
+// broker. For any other group that kcoord owns, it answers GROUP_ID_NOT_FOUND.
 //
 // A streams group that reaches the broker in one of these ways keeps the member check: see package ownership.
 //
-// A refused join must change no owner. So the broker first gets a trial, which it checks like the join and which cannot
-// create the group. If it still refuses the join, the claim ends, and kcoord takes its group back.
+// A refused join must not change the group's owner. So the broker first gets a trial request, which it checks like the join
+// but which cannot create the group. If the broker accepts the trial and still refuses the join, the claim ends, and kcoord
+// takes its group back.
 //
 // # Other requests
 //
-// The broker gets them whoever owns the name, because it checks the client's rights and the fields. But it may not be
-// the coordinator of a name that kcoord owns. The client would then be sent to kcoord again and again, so it gets the
-// answer for a missing group instead.
+// The broker gets all other requests, whoever owns the group id, because it checks the client's rights and the fields. But
+// that broker may not be the coordinator of an id that kcoord owns. Its NOT_COORDINATOR would send the client to kcoord again
+// and again, so the client gets the answer for a missing group instead.
 //
 // # Differences from Kafka
 //

@@ -49,9 +49,9 @@ func (r request) handle() {
 	}
 }
 
-// failsTrial sends the broker a trial request with a member that does not exist. It completes the call and returns true if the
-// broker would refuse the real join because of the client's rights, its topics or a feature that is off. The broker checks these
-// first, and only then refuses the unknown member.
+// failsTrial sends the broker a trial request from a member that does not exist, to learn whether the real join would be refused.
+// The broker checks the client's rights, its topics and the feature before it refuses the unknown member. If one of these checks
+// fails, failsTrial completes the call and returns true.
 func (r request) failsTrial() bool {
 	if r.trial == nil {
 		return false
@@ -69,10 +69,11 @@ func (r request) failsTrial() bool {
 	return false
 }
 
-// pass passes the request to the broker, completes the call and returns true, unless kcoord owns the group.
+// pass returns false if kcoord owns the group. Otherwise it passes the request to the broker, completes the call and returns
+// true. If claims is set, the broker becomes the owner of a new group.
 func (r request) pass(claims bool) bool { return r.passOrUndo(claims, func() {}) }
 
-// passOrUndo is like pass, and calls undo before the client gets a refusal of the broker.
+// passOrUndo is like pass. If the broker refuses the request, it calls undo before the client gets the refusal.
 func (r request) passOrUndo(claims bool, undo func()) bool {
 	q := call.OfGroup(r.group, "")
 	q.Claim, q.Guard = claims, r.kind == streams
@@ -106,7 +107,8 @@ func (r request) forwardWhenReady() (kmsg.Response, error) {
 	}
 }
 
-// mayBecomeCoordinator reports whether the group has no coordinator yet, or has the broker of the client's connection.
+// mayBecomeCoordinator reports whether the broker behind the client's connection coordinates the group, or the group has no
+// coordinator yet.
 func (r request) mayBecomeCoordinator() bool {
 	resp, err := r.k.ForwardAsIs(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: r.group})
 	if err != nil {
@@ -176,8 +178,8 @@ func (r request) takeBack(node call.Giver) {
 	r.k.Recheck(call.OfGroup(r.group, "").Name) // a deleted group has left nothing to take
 }
 
-// mayReplace reports whether Kafka would create the group. A deleted group still belongs to kcoord until the copy of its offsets
-// at the broker is deleted too.
+// mayReplace reports whether Kafka would let the request create its group in place of the one that kcoord owns under this id. A
+// deleted group still belongs to kcoord until the copy of its offsets at the broker is deleted too.
 func (r request) mayReplace(ctx context.Context) (bool, error) {
 	classic, err := ask[*kmsg.DescribeGroupsResponseGroup](ctx, r.k, group.Describe{Group: r.group})
 	if err != nil {

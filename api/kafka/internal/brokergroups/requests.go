@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 )
 
-// trialMember is a member that no group has.
+// trialMember is the member id in trial requests. No group has this member.
 const trialMember = "kcoord-access-test"
 
 func streamsGroupHeartbeat(k *call.Call, req *kmsg.StreamsGroupHeartbeatRequest) error {
@@ -65,7 +65,7 @@ func shareGroupDescribe(k *call.Call, req *kmsg.ShareGroupDescribeRequest) error
 	}, share.notFound)
 }
 
-// describeShareGroupOffsets has no error for a missing group, as in Kafka.
+// describeShareGroupOffsets handles DescribeShareGroupOffsets requests. As in Kafka, a missing group gets no error.
 func describeShareGroupOffsets(k *call.Call, req *kmsg.DescribeShareGroupOffsetsRequest) error {
 	return describe(k, req, func(resp *kmsg.DescribeShareGroupOffsetsResponse) (groups []described) {
 		for i := range resp.Groups {

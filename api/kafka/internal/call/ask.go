@@ -23,8 +23,8 @@ func (k *Call) AskTxn(req txn.Request, respond ResponseFunc) {
 	k.Conn.Transactions().Txn(req, func(resp txn.Response, err error) { k.Guard(func() { k.CompleteTxn(resp, err) }) })
 }
 
-// CompleteTxn completes a call with the reply of a transactional id's shard. A stale request gets no response: its
-// sender has given up this connection.
+// CompleteTxn completes a call with the reply of a transactional id's shard. If the shard reports the request as stale, the
+// request gets no response, because its producer has given up this connection.
 func (k *Call) CompleteTxn(resp txn.Response, err error) {
 	if s, is := resp.(txn.Stale); is && err == nil {
 		k.Conn.RefuseStale(k, s)
@@ -48,8 +48,8 @@ type Part struct {
 	Err  error
 }
 
-// ExpectParts prepares a call for n parts. Without parts, it completes the call. The function respond reads part i with
-// PartOr(i, err), where err is respond's own argument.
+// ExpectParts prepares a call whose response is built from n replies. If n is 0, it completes the call at once. The function
+// respond reads part i with PartOr(i, err), where err is respond's own argument.
 func (k *Call) ExpectParts(n int, respond ResponseFunc) {
 	k.Respond = respond
 	k.parts = make([]Part, n)

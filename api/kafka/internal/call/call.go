@@ -32,7 +32,8 @@ type Call struct {
 	Respond ResponseFunc
 	// ThrottleMillis is the longest throttle time of the broker's responses to this call.
 	ThrottleMillis int32
-	// IsRepeated means that an earlier attempt to handle the request has failed, and has counted its error.
+	// IsRepeated means that kcoord retries the request after a failed attempt. That attempt has already counted its error in the
+	// metrics.
 	IsRepeated bool
 
 	parts   []Part

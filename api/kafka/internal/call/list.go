@@ -7,9 +7,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// AddBrokersNames adds the groups or transactional ids of the port's broker to a listing, and returns an error code.
-// The function list asks the broker, which applies the client's filters and rights. Names that kcoord owns are left
-// out, because the broker may have copies of them.
+// AddBrokersNames adds the groups or transactional ids of the port's broker to a listing, and returns an error code. The function
+// list asks the broker, which applies the client's filters and rights. The broker may also list its copies of entries that kcoord
+// owns, and these are left out.
 func AddBrokersNames[T any](k *Call, kind entity.Kind, own *[]T, list func() ([]T, int16, error), name func(*T) string) int16 {
 	listed, code, err := list()
 	if err != nil {
@@ -35,7 +35,7 @@ func AddBrokersNames[T any](k *Call, kind entity.Kind, own *[]T, list func() ([]
 	return code
 }
 
-// without removes the items whose names are among some others.
+// without removes each item that has the same name as an item of others.
 func without[T any](items, others []T, name func(*T) string) []T {
 	if len(items) == 0 {
 		return nil

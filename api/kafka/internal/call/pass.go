@@ -19,7 +19,7 @@ import (
 // Question asks whether kcoord or the broker owns a group or transactional id.
 type Question = ownership.Question
 
-// OfGroup returns the question for a group. The member may be empty.
+// OfGroup returns a Question about the owner of a group. The member may be empty.
 func OfGroup(id, member string) Question {
 	return Question{Name: entity.Name{Kind: entity.Group, ID: id}, Asker: member}
 }
@@ -27,8 +27,8 @@ func OfGroup(id, member string) Question {
 // OfTxn returns a Question about a transactional id.
 func OfTxn(id string) Question { return Question{Name: entity.Name{Kind: entity.Txn, ID: id}} }
 
-// Announce returns the question for a request that changes a group, so that the history can name its sender. The member may be
-// empty. The caller adds the marks of a commit.
+// Announce is like OfGroup, for a request that changes the group. The Question also names the request's sender, for the group's
+// history. The member may be empty. For a commit, the caller adds a history.Mark for each offset.
 func (k *Call) Announce(group, member string, generation int32) Question {
 	q, p := OfGroup(group, member), &history.Passage{ID: rand.Uint64(), By: k.Conn.Sender().Actor}
 	q.Passage, p.Connection = p, k.Conn.Number()
@@ -96,15 +96,17 @@ func (k *Call) Recheck(names ...entity.Name) {
 }
 
 // PassAll calls forward once with the distinct groups or transactional ids that the broker owns, unless there are none. The
-// result has an entry for each id that kcoord must not handle. The entry is nil if the client may get the broker's answer.
+// result has an entry for each id that kcoord must not handle. The entry is nil if the client may get the broker's answer, and
+// otherwise the error for that id.
 //
-// The owners are checked again after the broker has answered. A change of the owner that has begun in between may have missed the
-// request, so the client must send it again, unless API.SurvivesTake is set.
+// PassAll checks the owners again after the broker has answered. If an id has begun to change its owner meanwhile, that change
+// may have missed the request. So the client must send the request again, unless API.SurvivesTake is set.
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
 	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })
 }
 
-// passAll is PassAll for a function that also gets the first answers, and may change the questions of the second check.
+// passAll is like PassAll, but forward also gets the answers of the first check of the owners, and may change the questions of
+// the second check.
 func (k *Call) passAll(questions []Question, forward func(names []string, again []Question, before []ownership.Answer) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question
@@ -141,8 +143,9 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 	return passed
 }
 
-// PassBatch passes the broker's part of a batched request through. The function forward returns the broker's results
-// for some names. PassBatch returns a part for each name that kcoord must not handle. Its Resp is a *T.
+// PassBatch forwards the part of a batched request that concerns the broker's groups or transactional ids. The function forward
+// returns the broker's results for these ids. PassBatch returns a Part for each id that kcoord must not handle. The Part's Resp
+// is a *T.
 func PassBatch[T any](k *Call, kind entity.Kind, names []string, forward func(names []string) ([]T, error), name func(*T) string) map[string]Part {
 	var questions []Question
 	for _, name := range names {
@@ -175,8 +178,8 @@ func PassBatch[T any](k *Call, kind entity.Kind, names []string, forward func(na
 	return parts
 }
 
-// BrokerVersion returns the version in which Forward sends the request: the nearest to the client's that the broker
-// serves. If the broker cannot be asked, it returns the client's version, and Forward fails.
+// BrokerVersion returns the version in which Forward sends the request. Among the versions that the broker serves, it is the
+// nearest to the client's. If the broker cannot be asked, BrokerVersion returns the client's version, and Forward fails.
 func (k *Call) BrokerVersion() int16 {
 	first, last, err := k.Conn.BrokerVersions(k.API.Key)
 	if err != nil {

@@ -57,7 +57,8 @@ const maxShowWait = 3 * time.Second
 
 // Handle returns the response to a request. If it fails, the cluster may have accepted the request or not.
 func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
-	// A client that times out sends the request again, and never shows the answer. So each wait ends before that.
+	// Each wait ends before the client's timeout. A client that times out sends the request again, and never shows the first
+	// answer.
 	timeout, began := max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second), time.Now()
 	until := func(percent time.Duration) time.Duration { return timeout/100*percent - time.Since(began) }
 
@@ -94,7 +95,7 @@ func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*
 		return failAll(result), nil
 	}
 
-	// After an error, the next leader follows.
+	// Ignore an error, because the next leader then performs the step Follow.
 	refusal, _ := h.Guard.Do(ctx, features.Call{Step: features.Follow, Request: r, Timeout: until(85)})
 	ctx, cancel := context.WithTimeout(ctx, min(until(90), maxShowWait))
 	defer cancel()
@@ -150,8 +151,9 @@ func isRefusal(code int16) bool {
 	}, func(e *kerr.Error) bool { return e.Code == code })
 }
 
-// failAll gives the first error to the whole response and to all features. Kafka 3 reports errors only for single
-// features. The client would take the others as changed, and version 2 has no results for single features at all.
+// failAll copies the first error to the whole response, and to all features without an error. Kafka 3 reports errors only for
+// single features. A client would then assume that the other features have changed, and version 2 has no per-feature results at
+// all.
 func failAll(resp *kmsg.UpdateFeaturesResponse) *kmsg.UpdateFeaturesResponse {
 	resp.ErrorCode, resp.ErrorMessage = errorOf(resp)
 	for i := range resp.Results {

@@ -10,8 +10,9 @@
 // batch may have passed through another node, or before a restart, and its response may be lost. So the Guard asks the
 // broker before it refuses a batch. If it gets no answer, it only delays the batch for a short time.
 //
-// It asks the broker to which the batch was sent, even if another one leads now. The producer repeats its first batch at the
-// new leader. Once that is acknowledged, an OUT_OF_ORDER_SEQUENCE_NUMBER on the old connection would fail the transaction.
+// The Guard asks the broker to which the batch was sent, even if another broker leads the partition now. The producer repeats
+// its first batch at the new leader. Once that batch is acknowledged, an OUT_OF_ORDER_SEQUENCE_NUMBER on the old connection
+// would fail the transaction.
 package firstbatch
 
 import (
@@ -32,10 +33,10 @@ const (
 	awaitFor = time.Minute
 	// delayFor replaces awaitFor if the broker cannot be asked.
 	delayFor = 5 * time.Second
-	// trustFor is how long the Guard relies on having seen a batch written, in transaction version 1. There, the partition can
-	// forget the producer while its epoch is still in use.
+	// trustFor is how long the Guard trusts that a partition knows a producer after it has seen a batch written. It applies only
+	// to transaction version 1, in which the partition can forget the producer while its epoch is still in use.
 	trustFor = 5 * time.Second
-	// generationSize limits the memory to about 12 MiB.
+	// generationSize limits each of the Guard's two maps of batches, and so its memory to about 12 MiB.
 	generationSize = 50_000
 	askTimeout     = 2 * time.Second
 )
@@ -48,7 +49,7 @@ type Write struct {
 	Sequences       map[entity.TopicPartition]int32 // of each batch's first record
 }
 
-// Codes has an error code for some partitions.
+// Codes maps partitions to error codes.
 type Codes = map[entity.TopicPartition]int16
 
 // Ask is cluster.FindProducer for one cluster.
@@ -63,7 +64,7 @@ type Guard struct {
 	recent, older map[uint64]first // by hash, because clients choose the lengths of names
 }
 
-// first is the lowest batch that a producer has sent to a partition in its latest epoch.
+// first describes the batch with the lowest sequence number that a producer has sent to a partition in its latest epoch.
 type first struct {
 	at        time.Time
 	sequence  int32
@@ -129,7 +130,8 @@ func (g *Guard) doubtful(w Write) (partitions []entity.TopicPartition) {
 	return partitions
 }
 
-// Saw notes the batches of a Produce, whether or not they are forwarded. It reports whether Answered needs the response.
+// Saw records the batches of a Produce, whether or not they are forwarded. It reports whether the caller must pass the broker's
+// response to Answered.
 func (g *Guard) Saw(w Write) (needsResponse bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -175,7 +177,8 @@ func (g *Guard) keyOf(w Write, p entity.TopicPartition) uint64 {
 	return maphash.Comparable(g.seed, key{w.TransactionalID, w.Producer.ID, p})
 }
 
-// find returns the latest entry, and whether it applies to the write. REQUIRES mu.
+// find returns the recorded first batch of the producer in a partition. isSeen is false if there is none, or if it has expired or
+// belongs to another epoch. REQUIRES mu.
 func (g *Guard) find(w Write, p entity.TopicPartition) (_ first, isSeen bool) {
 	key := g.keyOf(w, p)
 	f, exists := g.recent[key]
@@ -191,7 +194,7 @@ func (g *Guard) find(w Write, p entity.TopicPartition) (_ first, isSeen bool) {
 	return f, time.Since(f.at) < awaitFor
 }
 
-// put ignores the late batch of an earlier epoch. REQUIRES mu.
+// put records the producer's first batch in a partition. It ignores a late batch from an earlier epoch. REQUIRES mu.
 func (g *Guard) put(w Write, p entity.TopicPartition, isWritten bool) {
 	if f, _ := g.find(w, p); f.epoch > w.Producer.Epoch && time.Since(f.at) < awaitFor {
 		return

@@ -97,7 +97,7 @@ func (c *Cache) Get(ctx context.Context, id string, now time.Time, isJoining boo
 	return b.apply(own), true
 }
 
-// refresh has a group's settings read again, and returns the latest known ones.
+// refresh queues a group so that its settings are read again, and returns the latest known settings.
 func (c *Cache) refresh(ctx context.Context, id string, isJoining bool) overrides {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,8 +152,8 @@ func (c *Cache) entry(id string) *entry {
 	return e
 }
 
-// makeRoom evicts random groups. It prefers those without settings of their own, because they do not notice it. Queued
-// groups stay, so that the limit of the cache also limits its queues.
+// makeRoom evicts random groups. It prefers groups without overrides, because an eviction does not change their settings. It
+// keeps queued groups, so that the limit of the cache also limits its queues.
 //
 // REQUIRES: mu held.
 func (c *Cache) makeRoom(bytes int) bool {

@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// askGroups completes a part for each group of a batched request. It is the broker's part if there is one, a denial if
-// the client lacks the right, and otherwise the shard's reply to ask(id).
+// askGroups completes one part of the call for each group of a batched request. A group that was passed through gets the broker's
+// result. A group on which the client lacks the right gets a denial. Any other group gets its shard's reply to ask(id).
 func askGroups(k *call.Call, ids []string, passed map[string]call.Part, r access.Right, ask func(id string) group.Request, respond call.ResponseFunc) {
 	denied := k.Denied(r, withoutPassed(ids, passed)...)
 	k.ExpectParts(len(ids), respond)
@@ -34,8 +34,8 @@ func withoutPassed(ids []string, passed map[string]call.Part) []string {
 	})
 }
 
-// splitDenied separates the results of denied groups from the others, because Kafka answers with one kind after the
-// other. Both keep their order.
+// splitDenied separates the results of denied groups from the others, because Kafka's responses list the two kinds one after the
+// other. Both lists keep their order.
 func splitDenied[G any](groups []G, code func(*G) int16) (allowed, denied []G) {
 	for i := range groups {
 		if code(&groups[i]) == kerr.GroupAuthorizationFailed.Code {
@@ -47,7 +47,8 @@ func splitDenied[G any](groups []G, code func(*G) int16) (allowed, denied []G) {
 	return allowed, denied
 }
 
-// ownGroups returns the results that kcoord has built. The broker has applied the client's rights to the others.
+// ownGroups returns the results that kcoord has built, without those that the broker has sent. The broker has already applied the
+// client's rights to its results.
 func ownGroups[G any](groups []G, passed map[string]call.Part, id func(*G) string) (own []*G) {
 	for i := range groups {
 		if _, isPassed := passed[id(&groups[i])]; !isPassed {

@@ -33,7 +33,8 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 		return nil
 	}
 	switch {
-	// Without group.version, the coordinator refuses the members of a group, and reports the group to the operator.
+	// While the feature group.version is off, an authorized request still goes to the coordinator. It refuses the member, and
+	// reports the group to the operator.
 	case k.Server.OnlyClassicGroups, !k.Server.HasConsumerGroups() && !k.May(access.GroupRead, req.Group):
 		k.Complete(nil, kerr.UnsupportedVersion)
 	case !k.May(access.GroupRead, req.Group):
@@ -67,8 +68,8 @@ func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	if err != nil || req.MemberEpoch <= 0 || !isOfOtherType(resp.(*kmsg.ConsumerGroupHeartbeatResponse)) {
 		return resp, err
 	}
-	// The member may come from a kcoord that was lost. Classic members of its group have then already joined the broker's copy of
-	// the group. The broker's answer would be fatal for the client.
+	// The broker's group is of another type, and that error would be fatal for the client. This can happen after a kcoord was
+	// lost: classic members of the same group may already have joined the broker's copy of the group.
 	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 
@@ -135,7 +136,7 @@ func consumerHeartbeatResponse(k *call.Call, resp group.Response, err error) kms
 	return &reply.ConsumerGroupHeartbeatResponse
 }
 
-// consumerError returns the code and the message for an error that has prevented the group's own answer.
+// consumerError returns the code and the message for an error that has kept the group from answering a heartbeat.
 func consumerError(err error) (code int16, message *string) {
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):

@@ -54,7 +54,7 @@ func deleteGroups(k *call.Call, req *kmsg.DeleteGroupsRequest) error {
 	return nil
 }
 
-// forwardDeletion deletes groups at the broker, and tells the history who has done that.
+// forwardDeletion deletes groups at the broker, and records in their history which client has deleted them.
 func forwardDeletion(k *call.Call, ids []string) (results []kmsg.DeleteGroupsResponseGroup, _ error) {
 	questions := make([]call.Question, len(ids))
 	for i, id := range ids {

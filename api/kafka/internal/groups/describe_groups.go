@@ -82,8 +82,8 @@ var optionalOperations = map[kmsg.ACLOperation]access.Right{
 	kmsg.ACLOperationAlterConfigs:    access.GroupAlterConfigs,
 }
 
-// removeDeniedOperations takes the operations from the broker's own description of the groups. It needs test requests
-// only for the groups that the broker does not describe.
+// removeDeniedOperations reduces each group's authorized operations to those that the client may perform. It copies them from the
+// broker's own description of the group. It sends test requests only for the groups that the broker does not describe.
 func removeDeniedOperations[G any](k *call.Call, groups []*G, fields func(*G) (id string, errorCode int16, operations *int32)) {
 	var described []string
 	for i := range groups {

@@ -11,7 +11,7 @@ const (
 	cacheBytes = 128 << 20
 	// entryBytes is the memory of a cache entry without its topic name and its batches.
 	entryBytes = 256
-	// wholeTopic is the partition of the entry that has only the id of a topic.
+	// wholeTopic is the partition number of the cache entry that stores only a topic's id.
 	wholeTopic = -1
 )
 
@@ -36,7 +36,7 @@ type cacheEntry struct {
 
 func (e *cacheEntry) size() int { return entryBytes + len(e.topic) + cap(e.batches) }
 
-// caches evicts the least recently used entries of all connections beyond cacheBytes.
+// caches tracks the entries of all connections. When they exceed cacheBytes, it evicts the least recently used ones.
 type caches struct {
 	mu    sync.Mutex
 	byUse list.List // of *cacheEntry, the least recently used one first

@@ -22,8 +22,8 @@ const (
 	firstWithMaxBytes = 3
 	// maxFetchBytes limits the records of one response, apart from a larger first message.
 	maxFetchBytes = 8 << 20
-	// refetchBytes is the smallest limit for a partition that is fetched again. It lets kcoord skip many markers with few
-	// requests.
+	// refetchBytes is the lowest byte limit with which kcoord fetches a partition again. It lets kcoord skip many transaction
+	// markers with few requests.
 	refetchBytes = 256 << 10
 )
 
@@ -49,8 +49,9 @@ type fetchPartition struct {
 	result   kmsg.FetchResponseTopicPartition
 }
 
-// fetch translates Fetch 0 to 3. An old client advances only when it gets a message. So if the broker's response has
-// none for a partition, for example because it has only markers, kcoord fetches the following offsets itself.
+// fetch translates Fetch 0 to 3. An old client advances only when it gets a message. So if the broker returns no message for a
+// partition, kcoord fetches the following offsets itself. That happens, for example, if the response has only transaction
+// markers.
 func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 	f := newFetch(t, old)
 	wait := time.Duration(old.MaxWaitMillis) * time.Millisecond
@@ -252,8 +253,8 @@ func (f *fetch) cut(p *fetchPartition, set []byte) []byte {
 	return set[:min(first, p.maxBytes)] // the beginning of a message tells the client to raise its limit
 }
 
-// response lists the partitions in the order of the request. It has all of them or, after throttling, none: Sarama
-// fails if only some are missing.
+// response builds the client's response, with the partitions in the order of the request. It lists all partitions, or none after
+// throttling, because Sarama fails if only some are missing.
 func (f *fetch) response() *kmsg.FetchResponse {
 	resp := &kmsg.FetchResponse{ThrottleMillis: f.throttle}
 	if !slices.ContainsFunc(f.partitions, func(p *fetchPartition) bool { return p.answered }) {

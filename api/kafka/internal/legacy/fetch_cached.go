@@ -22,7 +22,8 @@ const (
 	maxCacheAge = 5 * time.Minute
 )
 
-// usesCache is false for a client that claims to be a replica, because the broker would record the offset of its probe.
+// usesCache reports whether the fetch may use the cache. A client that claims to be a replica may not, because the broker would
+// record the offset in kcoord's probe as that replica's position.
 func (f *fetch) usesCache() bool { return f.Cache != nil && f.old.ReplicaID == -1 }
 
 // learnTopicIDs sets the topic id of each partition. It asks the broker once for each topic.
@@ -148,8 +149,8 @@ func (f *fetch) confirm(p *fetchPartition, e *cacheEntry, result *kmsg.FetchResp
 	return false
 }
 
-// keep caches the whole batches in records that have offsets from the given one on. If they are only a small part of
-// records, it drops them: fetching them again costs less than a probe and a response of their own.
+// keep caches the complete batches in records that contain offsets at or after from. If they are only a small part of records,
+// keep drops them: fetching them again costs less than a probe and a separate response.
 func (f *fetch) keep(p *fetchPartition, records []byte, from int64) {
 	if !f.usesCache() || len(records) == 0 || p.result.ErrorCode != 0 {
 		return

@@ -45,8 +45,8 @@ func (t *translation) listOffsets(old *kmsg.ListOffsetsRequest) (kmsg.Response, 
 	return resp, nil
 }
 
-// neededFor returns the timestamps whose offsets make up the list for a timestamp. The end of the log is read before
-// the search for a time. Otherwise the client would skip records that arrive after an unsuccessful search.
+// neededFor returns the timestamps that kcoord must look up to answer ListOffsets 0 for one timestamp. The end of the log comes
+// before the search for a time. Otherwise the client would skip records that arrive after an unsuccessful search.
 func neededFor(timestamp int64) []int64 {
 	if timestamp < 0 {
 		return []int64{earliest, timestamp}
@@ -54,7 +54,8 @@ func neededFor(timestamp int64) []int64 {
 	return []int64{earliest, latest, anyTime, timestamp}
 }
 
-// offsetQueries returns the queries of each request to the broker. A request may name each partition only once.
+// offsetQueries divides the needed queries among several requests to the broker, because a request may name each partition only
+// once.
 func offsetQueries(old *kmsg.ListOffsetsRequest) (requests [][]offsetQuery) {
 	seen, count := map[offsetQuery]bool{}, map[topicPartition]int{}
 	for _, topic := range old.Topics {

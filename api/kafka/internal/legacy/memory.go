@@ -23,8 +23,9 @@ const (
 	maxPlainBytes = 64 << 20
 	// maxConversions limits how many batches are converted at the same time, because each may need maxPlainBytes.
 	maxConversions = 4
-	// sharedBytes divided by the number of reservations limits the records of a Fetch response. The limit shrinks as
-	// responses pile up, so that those of all stalled consumers together stay below totalBytes.
+	// sharedBytes limits the records in a Fetch response: each response may take sharedBytes divided by the number of
+	// reservations. So the limit shrinks as responses pile up, and the responses of all stalled consumers together stay below
+	// totalBytes.
 	sharedBytes = 16 << 20
 	// slowAfter is how long a client may take to read a response while others wait for its memory.
 	slowAfter = time.Second
@@ -60,7 +61,7 @@ func (p *pool) share() int {
 	return min(max(sharedBytes/int(p.users.Load()+1), freeBytes/2), maxFetchBytes)
 }
 
-// acquire waits for n bytes. Meanwhile it takes memory from slow clients.
+// acquire waits until n bytes are free. Meanwhile it frees memory by aborting the responses that clients read too slowly.
 func (p *pool) acquire(ctx context.Context, n int64) error {
 	ctx, cancel := context.WithTimeout(ctx, MaxWriteTime)
 	defer cancel()

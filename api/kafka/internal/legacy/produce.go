@@ -48,7 +48,8 @@ func (t *translation) produce(old *kmsg.ProduceRequest) (kmsg.Response, error) {
 	return out, nil
 }
 
-// authorize replaces the results of topics that the client may not write. The broker does not see these partitions.
+// authorize sets TOPIC_AUTHORIZATION_FAILED in the results of topics that the client may not write. kcoord must check these
+// partitions itself, because they are not sent to the broker.
 func (t *translation) authorize(results produceResults) error {
 	if t.Rights == nil || len(results) == 0 {
 		return nil

@@ -120,7 +120,8 @@ func (k *offsetCall) removeRefusedFetchTopics(i int) {
 	})
 }
 
-// relayFetch calls RelayToLeader with the remaining topics of a request in version 0.
+// relayFetch relays an OffsetFetch of version 0 to the leader, without the topics that were refused here. It returns the result
+// of RelayToLeader.
 func (k *offsetCall) relayFetch() bool {
 	k.Respond = func(_ *call.Call, resp group.Response, _ error) kmsg.Response {
 		out := resp.(*kmsg.OffsetFetchResponse)
@@ -130,7 +131,7 @@ func (k *offsetCall) relayFetch() bool {
 	return k.Conn.RelayToLeader(k.Call, singleGroupRequest(&k.fetch.groups[0], false))
 }
 
-// hideFetchedTopics removes denied topics from the groups that were asked for all their offsets.
+// hideFetchedTopics removes the topics that the client may not describe from the results of requests for all offsets of a group.
 func (k *offsetCall) hideFetchedTopics(resp *kmsg.OffsetFetchResponse) {
 	resp.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, resp.Topics, func(t *kmsg.OffsetFetchResponseTopic) string { return t.Topic })
 	for i := range resp.Groups {
@@ -225,7 +226,8 @@ func errorTopic(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetc
 	return out
 }
 
-// FailedFetch returns a response with an error for a request's only group. It lists the partitions unless their code is 0.
+// FailedFetch returns a response with an error for a request's only group. If partitionCode is not 0, the response also lists the
+// requested partitions with that code.
 func FailedFetch(version int16, asked *kmsg.OffsetFetchRequestGroup, code, partitionCode int16) *kmsg.OffsetFetchResponse {
 	g := kmsg.OffsetFetchResponseGroup{Group: asked.Group, ErrorCode: code}
 	if partitionCode != 0 {

@@ -20,9 +20,9 @@ const (
 	firstWithGroups = 8
 )
 
-// forward sends a request to the group's broker. Clients send version 0 to any broker, and do not recover from
-// NOT_COORDINATOR. So kcoord's account takes it to the coordinator, and the handler must check the client's rights first.
-// If the account may not describe the group, only the client's own connection is left.
+// forward sends a request to the broker that coordinates the group. Clients send version 0 to any broker, and do not recover from
+// NOT_COORDINATOR. So kcoord sends version 0 to the coordinator with its own account, and the handler must check the client's
+// rights first. If the account may not describe the group, forward falls back to the client's own connection.
 func (k *offsetCall) forward(group string, req kmsg.Request) (kmsg.Response, error) {
 	if k.Version > 0 {
 		return k.Forward(req)
@@ -34,8 +34,8 @@ func (k *offsetCall) forward(group string, req kmsg.Request) (kmsg.Response, err
 	return k.Conn.ForwardWithAccount(call.OfGroup(group, "").Name, req)
 }
 
-// isHiddenAtBroker reports whether the broker owns a group that kcoord's account may not describe. A follower must ask
-// before it relays a request, because the leader has no connection of the client on which to look the group up.
+// isHiddenAtBroker reports whether the broker owns a group that kcoord's account may not describe. Such a group can be looked up
+// only on the client's own connection, which the leader does not have. So a follower must call this before it relays a request.
 func (k *offsetCall) isHiddenAtBroker(group string) bool {
 	a := k.Conn.Owners([]call.Question{call.OfGroup(group, "")})[0]
 	return a.IsHidden && a.Owner == ownership.Broker
@@ -94,7 +94,7 @@ func (k *offsetCall) nameCommitTopics() error {
 	return nil
 }
 
-// passFetch answers the groups that the broker owns.
+// passFetch fetches the offsets of the groups that the broker owns, and stores the broker's answers in k.fetch.
 func (k *offsetCall) passFetch() {
 	f := &k.fetch
 	var questions []call.Question

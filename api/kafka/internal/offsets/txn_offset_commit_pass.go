@@ -23,11 +23,12 @@ import (
 //	kcoord   broker   kcoord adds the broker's partition to its transaction, forwards the request, and sends the marker
 //	broker   kcoord   no marker would ever come: a new group is left to the broker, and any other one is given back
 
-// lastWithoutAdding is the last version of TxnOffsetCommit that only stores offsets. In later ones the broker also asks
-// its own coordinator to add the group to the transaction.
+// lastWithoutAdding is the last version of TxnOffsetCommit that only stores offsets. In later versions, the broker also asks its
+// own coordinator to add the group to the transaction.
 const lastWithoutAdding = 4
 
-// txnCommitOwners returns the owners of the id and of the group.
+// txnCommitOwners returns whether kcoord or the broker owns the transactional id and the group. isGuarded means that kcoord's
+// member check applies to the group although the broker owns it.
 func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner, isGuarded bool) {
 	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, "")
 	if k.Conn.Owns(id.Name) && k.Conn.Owns(g.Name) {
@@ -85,12 +86,13 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 	k.Complete(p.Resp, p.Err)
 }
 
-// refusal is the error code of the member check.
+// refusal is the error code with which kcoord's check of the group member refuses a commit.
 type refusal int16
 
 func (r refusal) Error() string { return kerr.TypedErrorForCode(int16(r)).Message }
 
-// checkGuarded returns nil if the broker may get a commit without a member.
+// checkGuarded runs kcoord's member check on a commit that names no member, for a group that the broker owns. It returns nil if
+// the commit may be forwarded.
 func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Actor, ofID ownership.Owner) error {
 	q := call.OfGroup(req.Group, "")
 	q.Commit = &ownership.Commit{By: by, Version: k.Version, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
@@ -181,7 +183,8 @@ func forwardUnchanged(k *call.Call, req kmsg.Request) (kmsg.Response, error) {
 	return call.Unchanged{Response: resp}, err
 }
 
-// forwardInOwnTxn treats the request like a Produce: it counts as in flight until the broker has answered.
+// forwardInOwnTxn forwards a commit that belongs to a transaction of kcoord. Like a Produce, the request counts as in flight
+// until the broker has answered.
 func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.BeginOffsets, check func() error) (kmsg.Response, error) {
 	answer, err := k.AwaitTxn(begin)
 	if s, isLate := answer.(txn.Stale); isLate {
@@ -212,7 +215,7 @@ func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.B
 	return resp, err
 }
 
-// noteZombie records in the transactional id's events that the broker has refused the group member of a commit.
+// noteZombie records an event for the transactional id if the broker has refused a commit because its group member is stale.
 func noteZombie(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp kmsg.Response) {
 	r, _ := resp.(*kmsg.TxnOffsetCommitResponse)
 	if r == nil || len(r.Topics) == 0 || len(r.Topics[0].Partitions) == 0 {

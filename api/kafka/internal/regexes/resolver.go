@@ -32,12 +32,12 @@ const (
 	timeSlice = 5 * time.Millisecond
 	// maxQuickTime and maxMatchTime limit the processor time of one expression in a group's job, and in a slow job.
 	maxQuickTime, maxMatchTime = 100 * time.Millisecond, 10 * time.Second
-	// maxCharge is the most time that one time slice is charged to an expression. Otherwise a pause of the process could make the
-	// expression count as too slow.
+	// maxCharge limits how much of one time slice counts against an expression's time limit. Otherwise a pause of the process
+	// could make the expression count as too slow.
 	maxCharge = 500 * time.Millisecond
 	// maxNames limits the matches that all jobs hold together.
 	maxNames = 4 << 20
-	// rightsBatch is how many names are checked at a time. The member's requests wait meanwhile.
+	// rightsBatch is the number of topics in one check of the member's rights. The member's requests wait during each check.
 	rightsBatch = 500
 )
 
@@ -60,7 +60,7 @@ type Job struct {
 	IsNew bool
 	// Denied returns the names that the member may not describe. It is nil if the member may describe all topics.
 	Denied func(names []string) (map[string]bool, error)
-	// Send passes a result to the group. A job can have several results.
+	// Send passes a result to the group. One job may call it several times.
 	Send func(group.Request, func(group.Response, error))
 }
 

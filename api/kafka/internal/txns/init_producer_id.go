@@ -49,8 +49,9 @@ func initProducerIDResponse(k *call.Call, resp group.Response, err error) kmsg.R
 	return out
 }
 
-// refuseIdempotent answers an invalid request without a transactional id. As in Kafka, an authorization error takes
-// precedence. WRITE on any topic is enough, and no test request can check that. So the broker gets the request itself.
+// refuseIdempotent answers an invalid request without a transactional id. As in Kafka, an authorization error takes precedence.
+// The request is authorized if the client has WRITE on any topic, which no test request can check. So kcoord sends the request
+// itself to the broker, to see whether it is denied.
 func refuseIdempotent(k *call.Call, req *kmsg.InitProducerIDRequest) error {
 	out := kmsg.NewPtrInitProducerIDResponse()
 	out.ErrorCode, out.ProducerID, out.ProducerEpoch = kerr.InvalidRequest.Code, -1, -1

@@ -47,8 +47,8 @@ func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call
 	return true
 }
 
-// producerIn returns the fields for the producer in the broker's response, if it has accepted an InitProducerId or an
-// EndTxn.
+// producerIn returns pointers to the producer id and epoch in the broker's response to InitProducerId or EndTxn. It also reports
+// whether the broker has accepted the request.
 func producerIn(resp any) (id *int64, epoch *int16, isAccepted bool) {
 	switch r := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
@@ -59,7 +59,7 @@ func producerIn(resp any) (id *int64, epoch *int16, isAccepted bool) {
 	return nil, nil, false
 }
 
-// passPartitions is passThrough for a client's AddPartitionsToTxn. The argument all has its only transaction.
+// passPartitions is passThrough for a client's AddPartitionsToTxn. The argument all contains the request's single transaction.
 func passPartitions(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, all []kmsg.AddPartitionsToTxnRequestTransaction) bool {
 	return passThrough(k, txn.AddPartitions{AddPartitionsToTxnRequestTransaction: &all[0]}, req, func(k *call.Call, resp group.Response, err error) kmsg.Response {
 		return addPartitionsResponse(k, all, err, func(int) call.Part { return call.Part{Resp: resp, Err: err} })
@@ -107,8 +107,8 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstre
 	}, func(t *batchedResult) string { return t.TransactionalID })
 }
 
-// answerForMove returns the result for a transaction of the broker if a change of its transactional id's owner decides that
-// result. Otherwise it returns nil. A broker sends this request on behalf of a Produce that kcoord has not seen.
+// answerForMove returns kcoord's own result for a transaction of the broker, if a change of the transactional id's owner decides
+// that result. Otherwise it returns nil. A broker sends this AddPartitionsToTxn on behalf of a Produce that kcoord has not seen.
 func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batchedResult {
 	pass := txn.PassOf(txn.AddPartitions{AddPartitionsToTxnRequestTransaction: t, Broker: true})
 	if errors.Is(lookup.Err, kerr.TopicAuthorizationFailed) {

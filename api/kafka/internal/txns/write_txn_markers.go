@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// routeWriteTxnMarkers forwards requests without partitions of __consumer_offsets.
+// routeWriteTxnMarkers routes a request to kcoord's handler if it names __consumer_offsets, and otherwise to the broker.
 func routeWriteTxnMarkers(version int16, body []byte) (call.Route, bool) {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	req.Version = version

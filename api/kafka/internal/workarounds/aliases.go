@@ -7,16 +7,17 @@ import (
 	"time"
 )
 
-// franz-go takes only the node id from a lookup, and the address from its Metadata. If that address is dead, it repeats the lookup
-// for 30 s, and then fails the transaction. It refreshes its Metadata at once only for an id that it does not know. So a repeated
-// lookup of a broker that has moved names an alias. That id is the same at all gateways, and leads to the leader's own port. That
-// port connects to the broker if the client names the alias in ApiVersions. An older franz-go may get NOT_COORDINATOR there, and
-// its next lookup leads to the new address.
+// franz-go takes only the node id from a FindCoordinator response (a lookup), and the address from its cached Metadata. If that
+// address is dead, it repeats the lookup for 30 s, and then fails the transaction. It refreshes its Metadata at once only for an
+// id that it does not know. So if a broker has a new address, kcoord answers a repeated lookup with an alias: a made-up node id.
+// The alias is the same at all gateways, and leads to the leader's own port. That port connects to the broker if the client names
+// the alias in ApiVersions. An older franz-go may get NOT_COORDINATOR there, and its next lookup leads to the new address.
 //
-// franz-go also fails if a lookup finds no coordinator just after another one has tried a dead address. So the refreshed Metadata
-// should list the alias. The client sends lookups and Metadata to random gateways, and each gateway lists the alias if the client
-// has just looked up that broker there. A gateway that has seen no such lookup does not list it, so the client can still fail.
-// Listing it to all clients would show admin tools one more broker for minutes after each restart of a gateway.
+// franz-go also fails if a lookup finds no coordinator just after another lookup has tried a dead address. So the refreshed
+// Metadata should list the alias. The client sends lookups and Metadata to random gateways, and each gateway lists the alias if
+// the client has just looked up that broker there. A gateway that has seen no such lookup does not list it, so the client can
+// still fail. If gateways listed the alias to all clients, admin tools would show one more broker for minutes after each restart
+// of a gateway.
 
 // UnlistedID is a node id that no Metadata response has.
 const UnlistedID = 999_999_999
@@ -57,7 +58,8 @@ func (r *recentLookups) expire(now time.Time) {
 	maps.DeleteFunc(r.at, func(_ uint64, at time.Time) bool { return now.Sub(at) > maxRetryGap })
 }
 
-// hash identifies a lookup of the client on the host. Clients on one host with the same client id count as one.
+// hash identifies a coordinator lookup together with the client that has sent it. Clients with the same host and client id count
+// as one.
 func (c *Conn) hash(host string, l Lookup) uint64 {
 	type clientLookup struct {
 		host   string
@@ -67,11 +69,11 @@ func (c *Conn) hash(host string, l Lookup) uint64 {
 	return maphash.Comparable(idSeed, clientLookup{host, c.client.Load(), l})
 }
 
-// ShouldNameAlias decides RefuseLookup for franz-go. host is the client's host, and movedAt is when the coordinator's address has
-// last changed.
+// ShouldNameAlias reports whether to apply the workaround RefuseLookup to franz-go, by answering a lookup with an alias. host is
+// the client's host, and movedAt is when the coordinator's address last changed.
 //
-// Only a repeated lookup gets an alias, and only once for each connection and move. A lookup at a seed never does, because its
-// client may be new.
+// Only a repeated lookup gets an alias, and only once for each connection and change of the address. A lookup at a bootstrap
+// address never gets one, because its client may be new.
 func (c *Conn) ShouldNameAlias(now time.Time, host string, l Lookup, movedAt time.Time) bool {
 	if !c.hasAny(isFranz) {
 		return false
@@ -88,7 +90,8 @@ func (c *Conn) ShouldNameAlias(now time.Time, host string, l Lookup, movedAt tim
 	return true
 }
 
-// ShouldListAlias reports whether Metadata lists the alias of a broker that has moved at movedAt. Any goroutine may call it.
+// ShouldListAlias reports whether a Metadata response must list the alias of a broker whose address has changed at movedAt. Any
+// goroutine may call it.
 func (c *Conn) ShouldListAlias(now time.Time, host string, broker int32, movedAt time.Time) bool {
 	return c.hasAny(isFranz) && now.Sub(movedAt) <= maxLookupGap+maxRetryGap && c.server.off != RefuseLookup &&
 		c.server.lookups.has(now, c.hash(host, Lookup{Node: broker}))

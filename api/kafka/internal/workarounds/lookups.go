@@ -9,12 +9,13 @@ const (
 	// stuckDelay is how long a client must keep repeating a coordinator lookup before it counts as stuck. A healthy consumer also
 	// repeats the lookup while it connects.
 	stuckDelay = 1500 * time.Millisecond
-	// maxLookupGap ends a series of lookups. A client spreads them over its connections, and a producer repeats its lookup only
-	// after a failed connect, which can take 30 s. A healthy consumer repeats it every ten minutes.
+	// maxLookupGap is the longest pause between two coordinator lookups of one series. A client spreads its lookups over its
+	// connections, and a producer repeats its lookup only after a failed connect, which can take 30 s. A healthy consumer repeats
+	// its lookup every ten minutes.
 	maxLookupGap = 5 * time.Minute
 )
 
-// Lookup is a key of FindCoordinator with its answer.
+// Lookup is a group or transactional id from a FindCoordinator request, with the coordinator that the response names.
 type Lookup struct {
 	Key  string
 	Node int32

@@ -128,7 +128,8 @@ func NewServer(count func(Name)) *Server {
 	return &Server{off: Name(Off), count: count, changes: changes{wokenAt: map[uint64]time.Time{}}, lookups: recentLookups{at: map[uint64]time.Time{}}}
 }
 
-// use counts a workaround, or returns false if it is turned off. It must be the last condition of a decision.
+// use reports whether a workaround is turned on, and if so counts one use in the metrics. So it must be the last condition of a
+// decision.
 func (s *Server) use(name Name) bool {
 	if name == s.off {
 		return false

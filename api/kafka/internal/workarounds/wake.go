@@ -10,28 +10,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A hanging producer of librdkafka looks for its group's coordinator again whenever one of its connections ends.
+// A producer of librdkafka can hang after AddOffsetsToTxn. It looks for its group's coordinator again whenever one of its
+// connections ends, so kcoord wakes it by closing a connection.
 //
-// Its TxnOffsetCommit may have gone to another node, so a silent producer may merely be slow. Reconnecting does not harm its
+// A silent producer may merely be slow, because its TxnOffsetCommit may have gone to another node. Reconnecting does not harm its
 // transaction, but librdkafka logs it. So silence causes at most one wake-up for each producer and change of the cluster.
 //
-// That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new address.
-// librdkafka does not retry: it reconnects to its transaction's coordinator, and sends nothing there. Closing that connection
-// repeats the wake-up. A repeat can hit another client with the same client id. So the server repeats only at a gateway's own port,
-// which carries no records.
+// That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new
+// address. librdkafka does not retry: it reconnects to its transaction's coordinator, and sends nothing there. Closing that
+// connection repeats the wake-up. A repeated wake-up can hit another client with the same client id. So the server repeats it
+// only at a gateway's own port, which carries no records.
 
 const (
-	// WakeDelay must exceed one second, because librdkafka does not look for the coordinator sooner.
+	// WakeDelay is how long a connection must be silent before it is woken. It must exceed one second, because librdkafka does
+	// not look for the coordinator sooner.
 	WakeDelay = 2 * time.Second
-	// repeatPeriod is how long after a wake-up a new connection may be the woken producer's. It is enough for three repeats.
-	// Waking another client with the same client id renews it.
+	// repeatPeriod is how long after a wake-up a new connection with the same client id may belong to the woken producer. It is
+	// long enough to repeat the wake-up three times. The period starts again when another client with that client id is woken.
 	repeatPeriod = 3 * WakeDelay
-	// wakePeriod is how long librdkafka keeps an unused coordinator by default.
+	// wakePeriod is how long after a change of the cluster producers may be woken. By default, librdkafka keeps an unused
+	// coordinator for this long.
 	wakePeriod = 15 * time.Minute
-	// maxUnusedAge separates unused connections that clients opened because the cluster changed from the connections of clients
-	// that are merely idle.
+	// maxUnusedAge is the age up to which an unused connection may be woken. A client may have opened a younger one because the
+	// cluster changed. An older one belongs to a client that is merely idle.
 	maxUnusedAge = 15 * time.Second
-	// maxHelped limits the memory for transactional ids.
+	// maxHelped limits how many producers and lookups markHelped remembers.
 	maxHelped = 100_000
 )
 
@@ -71,16 +74,16 @@ type producer struct {
 
 var idSeed = maphash.MakeSeed()
 
-// Round says which connections may be woken at one time.
+// Round is one pass over a server's connections. It says which kinds of connections may be woken.
 type Round struct {
 	now                         time.Time
 	wakesProducers, wakesUnused bool
 }
 
-// MayWake reports whether the server must ask its connections.
+// MayWake reports whether any connection may be woken in this round, so that the server must check each one.
 func (r Round) MayWake() bool { return r.wakesProducers || r.wakesUnused }
 
-// NoteCluster is called regularly, and begins a round.
+// NoteCluster records the node's current view of the cluster, and begins a round of wake-ups. The server calls it regularly.
 func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	s.lookups.expire(now)
 	ch := &s.changes
@@ -95,7 +98,8 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	}
 	ch.cluster = cluster
 	maps.DeleteFunc(ch.wokenAt, func(_ uint64, at time.Time) bool { return now.Sub(at) >= repeatPeriod })
-	// After a departure, the producers need time to connect elsewhere. A node without a leader may not see the departure.
+	// After a node has left, the producers need time to connect elsewhere. If this node has no leader, it may not notice that
+	// another node has left.
 	isDepartureDue := ch.needsRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
 		ch.needsRound = false
@@ -126,7 +130,8 @@ func (ch *changes) followsWake(now time.Time, client uint64) bool {
 	return now.Sub(ch.wokenAt[client]) < repeatPeriod
 }
 
-// markHelped returns true only once for a producer or a lookup, until the cluster changes again.
+// markHelped records that a producer or a lookup gets a workaround. It returns true only the first time since the cluster last
+// changed.
 func (ch *changes) markHelped(id uint64) bool {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -154,8 +159,8 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	case kmsg.SASLHandshake, kmsg.SASLAuthenticate:
 		return
 	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
-		// librdkafka picks any connection for these, so this one still counts as unused. But the woken producer may need it to find
-		// its coordinator, so a repeat must not close it.
+		// librdkafka sends these requests on any connection, so this one still counts as unused. But the woken producer may need
+		// it to find its coordinator, so a repeated wake-up must not close it.
 		c.mayRepeatWake.Store(false)
 		return
 	case kmsg.EndTxn, kmsg.InitProducerID:

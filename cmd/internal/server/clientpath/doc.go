@@ -1,4 +1,5 @@
-// Package clientpath tries the way that a client takes to the coordinator. That also finds faults for which kcoord has no rule.
+// Package clientpath tests whether clients can reach the coordinator, by taking the same steps as a client. So it also finds
+// faults for which kcoord has no specific check.
 //
 // In each round, a node connects to its own listeners, and asks for Metadata and for the coordinator. Then it connects to the
 // addresses in these answers, and asks who responds there. That last question needs no login, and no request needs a right or
@@ -14,6 +15,7 @@
 // An address that never works from here may work for clients, for example outside a container. And a step that has worked may
 // fail briefly during a restart or an election.
 //
-// A node stores the steps that have worked, so that its restart hides no outage. It cannot tell since when a step fails if it
-// has not tried that step lately, as after a start or an election. Until [Patience] has passed, the result is then unknown.
+// A node stores the steps that have worked, so that its restart hides no outage. If it has not tried a step lately, as after a
+// start or an election, it cannot tell how long that step has been failing. The result is then unknown until [Patience] has
+// passed.
 package clientpath

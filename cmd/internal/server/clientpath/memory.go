@@ -17,7 +17,8 @@ type memory struct {
 	hasNews  bool // a step has worked for the first time, and is not stored yet
 }
 
-// ids returns the step's own id. If the step connects to an address, it also returns an id that all goals there share.
+// ids returns the step's own id. If the step connects to an address, ids also returns a second id, which all steps to that
+// address share.
 func (s stepID) ids() []stepID {
 	if s.address == "" || s.address == inMetadata {
 		return []stepID{s}

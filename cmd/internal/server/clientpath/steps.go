@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 )
 
-// None stands for a node or a broker that is unknown, or that the set-up does not have.
+// None is the id of a node or a broker that is unknown, or that does not exist in this set-up.
 const None int32 = -1
 
 // View is what a node knows about its set-up.
@@ -30,10 +30,11 @@ type View struct {
 	// Node and Leader are ids in the quorum. Both are None if kcoord runs alone, and Leader is None during an election.
 	Node, Leader int32
 	IsGateway    bool
-	// Broker is the broker behind a sidecar. Brokers has all that clients reach through kcoord, apart from that one.
+	// Broker is the broker behind a sidecar. Brokers lists all other brokers that clients reach through kcoord.
 	Broker  int32
 	Brokers []int32
-	// HasDataBrokers means that clients send their coordinator's requests to all sidecars.
+	// HasDataBrokers means that some brokers have no sidecar. Clients then send requests for the coordinator to any of the
+	// sidecars, and not only to the leader.
 	HasDataBrokers bool
 }
 
@@ -55,7 +56,7 @@ type stepID struct {
 	address string // empty for the connection to this node's own socket
 }
 
-// inMetadata takes the place of the address in a step that only checks whether the responses contain an address.
+// inMetadata is the address of a step that does not connect, and only checks whether the responses list an address.
 const inMetadata = "metadata"
 
 // step is the outcome of a step in one round.
@@ -63,8 +64,8 @@ type step struct {
 	stepID
 	isOwn    bool // clients need it to find this node
 	isNeeded bool // clients need it now
-	// isLearning means that a success of this step is recorded, and a failure is ignored. After an election, the node then knows
-	// that the address can work.
+	// isLearning means that a success of this step is recorded, and a failure is ignored. If the node later becomes the leader,
+	// it already knows that the address can work.
 	isLearning bool
 
 	failure        string // empty if it has worked
@@ -90,7 +91,7 @@ type entrance struct {
 	memory *memory // does not change during a round
 }
 
-// try returns the steps of one round.
+// try runs one round of the test at this listener, and returns the outcome of each step.
 func (e *entrance) try(ctx context.Context, v View, learns bool) []step {
 	var metadata *kmsg.MetadataResponse
 	var found *kmsg.FindCoordinatorResponse
@@ -137,7 +138,8 @@ func (e *entrance) toSelf(v View, source, address string) target {
 	return target{step: step{stepID: e.stepTo(nodeName(v.Node), address), isOwn: true, isNeeded: isNeeded}, source: source, node: v.Node}
 }
 
-// toOwnBroker returns the address of a sidecar's broker. Many clients look up the coordinator's address by that broker's id.
+// toOwnBroker returns the targets that test the address which Metadata lists for a sidecar's own broker. Many clients look up the
+// coordinator's address by that broker's id.
 func (e *entrance) toOwnBroker(v View, brokers map[int32]string) []target {
 	if v.IsGateway {
 		return nil
@@ -233,7 +235,7 @@ func (e *entrance) visit(ctx context.Context, v View, targets []target) (steps [
 	return steps
 }
 
-// check sets the target's failure.
+// check records in the target what is wrong with the answer from its address, if anything.
 func (t *target) check(v View, a *answer) {
 	at := t.source + " " + t.address + ", "
 	host, _, _ := net.SplitHostPort(t.address)
@@ -282,7 +284,7 @@ func advertises(broker int32) string { return fmt.Sprintf("broker %d advertises"
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
-// describe leaves out the parts of an error that change with each attempt, such as the local port.
+// describe returns the text of an error without the parts that change with each attempt, such as the local port.
 func describe(err error) string {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
 		return code.Message

@@ -16,12 +16,13 @@ const (
 	interval = 5 * time.Second
 	// viewInterval is how often a node looks for a change of its View, which starts a round at once.
 	viewInterval = 100 * time.Millisecond
-	// followUp replaces interval after a round that a change of the View has started, because other nodes may notice the change
-	// later.
+	// followUp is the shorter pause after a round that was started by a change of the View. Other nodes may notice the change
+	// later, so the test is repeated soon.
 	followUp = time.Second
-	// learnInterval is how often a node tries the addresses that it would only try as the leader, until they have worked.
+	// learnInterval is how often a follower tries the addresses that only a leader has to test. It stops once they have worked.
 	learnInterval = time.Minute
-	// Patience is how long a step that has worked may fail. Kafka needs nine seconds to replace a dead broker.
+	// Patience is how long a step that has worked before may fail until it counts as a fault. Kafka needs nine seconds to replace
+	// a dead broker.
 	Patience = 15 * time.Second
 )
 
@@ -202,8 +203,8 @@ func merge(steps []step) (merged []step) {
 	return merged
 }
 
-// addFailure adds a step that has failed in all rounds since a time. The argument last is when the step last worked, or zero
-// if it has not worked since the start.
+// addFailure adds a step that keeps failing. The argument since is when its failures began. The argument last is when the step
+// last worked, or zero if it has not worked since this process started.
 func (r *Result) addFailure(s step, hasWorked bool, last, since, now time.Time) {
 	switch {
 	case s.isWrong && last.IsZero(), hasWorked && now.Sub(since) >= Patience:

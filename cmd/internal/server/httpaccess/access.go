@@ -35,8 +35,8 @@ func (a Access) Certificate() []byte {
 	return current.Certificates[0].Certificate[0]
 }
 
-// Guard admits only visitors who could read the admin API at its own port. The subject, such as "the page", begins each refusal.
-// The context of an admitted request has the visitor's credentials, for calls of the admin API.
+// Guard admits only visitors who could read the admin API at its own port. The text of each refusal begins with subject, such as
+// "the page". The context of an admitted request carries the visitor's credentials, for calls of the admin API.
 func (a Access) Guard(subject string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if reason := a.refusal(r); reason != "" {
@@ -52,8 +52,8 @@ func (a Access) Guard(subject string, h http.Handler) http.Handler {
 	})
 }
 
-// GuardMetrics demands the role read while isSecret returns true. Unlike Guard, it accepts a token from any address, and without TLS.
-// So the admin API can stay on loopback.
+// GuardMetrics admits only visitors with the role "read" while isSecret returns true. Unlike Guard, it accepts a token from any
+// address, and without TLS. So metrics can be scraped while the admin API listens only on loopback.
 func (a Access) GuardMetrics(isSecret func() bool, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isSecret() && a.admit(withVisitor(r), r) != nil {
@@ -175,7 +175,8 @@ func withVisitor(r *http.Request) context.Context {
 	return metadata.AppendToOutgoingContext(peer.NewContext(r.Context(), visitor), "authorization", "Bearer "+token(r))
 }
 
-// admit checks a visitor like a call of the admin API. It logs no request without a token, because browsers always begin with one.
+// admit checks a visitor's credentials as the admin API does. It does not log requests without a token, because a browser's first
+// request never has one.
 func (a Access) admit(visitor context.Context, r *http.Request) error {
 	sent, _ := metadata.FromOutgoingContext(visitor)
 	err := a.Admit(metadata.NewIncomingContext(visitor, sent))

@@ -1,8 +1,7 @@
-// Package logqueue keeps the reader of the log from stopping kcoord.
+// Package logqueue keeps a slow reader of kcoord's log output from blocking kcoord.
 //
-// While the reader keeps up, Write returns after the line was written, so even a crash loses no line. While the reader
-// pauses, lines wait in a bounded queue. They are dropped only if the queue is full and the reader has stalled, or if
-// the write fails.
+// While the reader keeps up, Write returns after the line was written, so even a crash loses no line. While the reader pauses,
+// lines wait in a bounded queue. They are dropped only if the queue is full and the reader has stalled, or if the write fails.
 package logqueue
 
 import (
@@ -21,7 +20,7 @@ const (
 	// The reader counts as paused if one write takes pausedAfter, and as stalled if it takes stalledAfter.
 	pausedAfter  = 50 * time.Millisecond
 	stalledAfter = time.Second
-	// maxWait limits how long a slow reader delays a line for a full queue.
+	// maxWait limits how long Write waits for room in a full queue while the reader is slow.
 	maxWait = 5 * time.Second
 )
 
@@ -88,7 +87,8 @@ func (q *Queue) Dropped() Dropped {
 	return q.dropped
 }
 
-// awaitProgress waits for a condition until the reader has stalled, or for about maxWait. REQUIRES mu.
+// awaitProgress waits until a condition holds, and reports whether it does. It gives up when the reader has stalled, or after
+// about maxWait. REQUIRES mu.
 func (q *Queue) awaitProgress(holds func() bool) bool {
 	for began := time.Now(); !q.await(q.writingSince.Add(stalledAfter), holds); {
 		if time.Since(q.writingSince) >= stalledAfter || time.Since(began) >= maxWait {

@@ -2,6 +2,6 @@
 
 package memory
 
-// outsideHeap is the memory of the program's code, and of pebble's cache and memtables, which cgo allocates
-// and the C library does not return at once.
+// outsideHeap estimates the memory that Go does not count: the program's code, and pebble's cache and memtables. pebble allocates
+// these through cgo, and the C library does not return freed memory at once.
 const outsideHeap = 128 << 20

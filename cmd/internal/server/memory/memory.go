@@ -67,9 +67,9 @@ func (l Limits) lowest() int64 {
 // softLimit returns the collector's limit in a cgroup. It leaves room for the memory that Go does not count.
 func (l Limits) softLimit() int64 { return max(l.Cgroup-l.Cgroup/10-outsideHeap, l.Cgroup/2) }
 
-// percentFor returns GOGC for a live heap. With Go's default, garbage would double the memory of many groups. Each
-// cycle allows an amount of garbage that grows with the limit, or minPercent of the live heap. So the collector's cost for
-// each request stays bounded.
+// percentFor returns GOGC for a live heap of this size. With Go's default of 100, garbage would double the memory that many
+// groups take. Instead, each cycle allows an amount of garbage that grows with the memory limit, but at least minPercent of the
+// live heap. So the collector's cost for each request stays bounded.
 func (l Limits) percentFor(live uint64) int {
 	const minGarbage, minPercent, step = 40 << 20, 30, 10
 	garbage := uint64(max(l.lowest()/32, minGarbage))

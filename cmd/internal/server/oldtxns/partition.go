@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/txnlog"
 )
 
-// maxPause is how long a reader may pause without missing a tombstone. By default, Kafka keeps those for a day.
+// maxPause is how long a reader of the log may pause without missing a tombstone. By default, Kafka keeps tombstones for a day.
 const maxPause = 12 * time.Hour
 
 // described is the state of a transactional id, in the form of DescribeTransactions.
