@@ -56,3 +56,18 @@ func TestCommandsShareBatches(t *testing.T) {
 		w.expectError(w.Flush(w.t.Context(), "g2"), "") // no write is left without a response
 	})
 }
+
+func TestInterruptedFlushIsNoProblem(t *testing.T) {
+	run(t, "the group is mirrored later", func(w *world) {
+		w.do(func() { w.latency = 10 * time.Millisecond })
+		w.put(w.kcoord, "g", 1)
+		ctx, cancel := context.WithCancel(w.t.Context())
+		time.AfterFunc(5*time.Millisecond, cancel)
+		w.expectError(w.Flush(ctx, "g"), "context canceled")
+		if problem := w.Status("g").Problem; problem != "" {
+			w.t.Errorf("the mirror reports %q", problem)
+		}
+		time.Sleep(time.Minute)
+		w.expect("g", "", 1)
+	})
+}

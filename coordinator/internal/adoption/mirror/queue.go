@@ -187,7 +187,9 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 		q.entries[group] = e
 	}
 	previous, e.hasReset = e.err, r.hasReset && !isDone
-	if errors.Is(err, ErrBypassed) || !errors.Is(previous, ErrBypassed) || isDone {
+	switch {
+	case errors.Is(err, context.Canceled): // an interrupted command says nothing about the broker
+	case errors.Is(err, ErrBypassed) || !errors.Is(previous, ErrBypassed) || isDone:
 		e.err = err // a failed round does not end a bypass
 	}
 	switch {
