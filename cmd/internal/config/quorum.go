@@ -74,7 +74,7 @@ func quorumKeys() []Key {
 			Doc: "All voters of a static quorum, as ID@HOST:PORT. Empty: the quorum is dynamic, so voters can be added and removed.",
 		},
 		boolean("quorum.auto.join.enable", false, func(c *Config) *bool { return &c.Quorum.AutoJoin },
-			"The node makes itself a voter once it has caught up. It first removes a voter that has the same node id and another directory id, which means another data folder. After `kcoord quorum remove`, it stays an observer."),
+			"The node makes itself a voter once it has caught up. It first removes a voter that has the same node id and another directory id, such as this node's entry from before its disk was replaced. After `kcoord quorum remove`, it stays an observer."),
 		duration("quorum.fetch.timeout.ms", 300, 50, 600_000, func(c *Config) *time.Duration { return &c.Quorum.FetchTimeout },
 			"How long a voter waits for a silent leader before an election can begin. After recent delays, it waits up to 3 s. A higher value tolerates slower networks and longer pauses, but failover takes longer."),
 		duration("quorum.election.timeout.ms", 150, 10, 600_000, func(c *Config) *time.Duration { return &c.Quorum.ElectionTimeout },
