@@ -151,7 +151,7 @@ func describePlans(plans []*adminpb.OffsetsPlan) string {
 	return fmt.Sprintf("create the new groups %s and %s", table.FirstNames(created, 10), change)
 }
 
-var errNotSent = errors.New("the command was interrupted: before you repeat --shift-by, leave out any groups that have changed")
+var errNotSent = errors.New("the command was interrupted: repeat it, but if it uses --shift-by, leave out the groups that have changed")
 
 // ApplyPlans applies plans until one fails. Each plan is atomic, but the plans together are not. With hundreds of plans, later
 // ones may already be in flight when one fails. Each of those gets a warning with its outcome. After an interrupt, ApplyPlans

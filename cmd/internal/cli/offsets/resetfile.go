@@ -51,6 +51,9 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 			return nil, err
 		}
 	}
+	progress := cli.NewProgress()
+	defer progress.Clear()
+	progress.Begin("planning", int64(len(groups)))
 	for _, id := range groups {
 		if offsets[id] == nil {
 			return nil, usererror.Errorf("%s has no offsets of group %q", r.FromFile, id)
@@ -65,7 +68,9 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 			return nil, usererror.Errorf("%s: there is no group %q: correct it, or add --all-groups to create it", r.FromFile, id)
 		}
 		plans = append(plans, plan)
+		progress.Add(1)
 	}
+	progress.Clear()
 	var others []string // may be misspelt
 	for id := range offsets {
 		others = append(others, strconv.Quote(id))

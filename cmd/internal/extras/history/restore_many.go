@@ -148,7 +148,7 @@ func (m *manyPlans) print(a *cli.AdminFlags, atMs int64) error {
 		return err
 	}
 	m.groupWarnings.Print()
-	cli.PrintWarnings(slices.Concat(m.warnings, m.failures))
+	cli.PrintWarnings(slices.Concat(m.failures, m.warnings)) // the general advice comes last, because failures can be many
 	return nil
 }
 

@@ -20,7 +20,7 @@ import (
 // An omission is a selected group that gets no plan, although the accident may have changed it. A warning gives the reason.
 // Scripts read no warnings, so each such group also gets a refusal, unless the request is forced.
 
-var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to accept that, add --force")
+var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to leave it unchanged, add --force")
 
 // reportOmissions reports one refusal for each selected group that gets no plan. For a forced request, it lists these groups in
 // one warning instead.
