@@ -109,7 +109,8 @@ func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 	}
 }
 
-// withoutSender returns a request as the node's checks see it. Only the state machine needs the sender.
+// withoutSender returns the Commit inside a CommitBy, and any other request unchanged. The node's checks use the plain request,
+// because only the state machine needs to know the sender.
 func withoutSender(req group.Request) group.Request {
 	if r, is := req.(*group.CommitBy); is {
 		return r.Commit

@@ -50,8 +50,8 @@ func (n *Node) GroupHistory(ctx context.Context, id string, q history.Query) ([]
 // TakeHistoryNews returns the events of groups since its previous call. Only the admin API may call it.
 func (n *Node) TakeHistoryNews() history.News { return n.history.TakeNews() }
 
-// AddLogStarts records in the history that a commit has moved offsets from below the start of their logs to that start or
-// further. The argument commit is the key of the commit's event. starts must not be empty.
+// AddLogStarts records in the history that a commit has jumped over deleted records: the old offsets were below the start of
+// their logs, and the new ones are not. The argument commit is the key of the commit's event. The list starts must not be empty.
 func (n *Node) AddLogStarts(ctx context.Context, commit history.Key, starts []history.LogStart) error {
 	return n.history.AddLogStarts(ctx, int(n.groups.Partition(commit.ID)), commit, starts)
 }
@@ -67,7 +67,8 @@ func (n *Node) AddLogSamples(ctx context.Context, byTopic map[string][]history.L
 	return n.history.AddLogSamples(ctx, byTopic)
 }
 
-// LogSamples returns the ranges that the logs of a topic have had, oldest first. It includes earlier topics with that name.
+// LogSamples returns the start and end offsets that the history has recorded for the partitions of a topic, oldest first. It
+// includes the samples of deleted topics with the same name.
 func (n *Node) LogSamples(ctx context.Context, topic string) ([]history.LogSample, error) {
 	return n.history.LogSamples(ctx, topic)
 }
@@ -79,7 +80,8 @@ func (n *Node) HistoryPauses() ([]history.Event, error) { return n.history.Pause
 // HistorySetbacks returns the periods in which the history's events may have got timestamps that are too early.
 func (n *Node) HistorySetbacks() []history.Setback { return n.calendar.Setbacks() }
 
-// StreamsTopics returns the internal topics that the history knows of a Kafka Streams application, including deleted ones.
+// StreamsTopics returns the internal topics of a Kafka Streams application, as far as the history has recorded them. It includes
+// deleted topics.
 func (n *Node) StreamsTopics(group string) (map[string]history.StreamsTopic, error) {
 	return n.history.StreamsTopics(group + "-")
 }
@@ -95,9 +97,9 @@ func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e histor
 	})
 }
 
-// ChangedGroups visits the groups that may have events other than samples in the time range of a query. It may visit a group more
-// than once. The cursor is 0, or the result of an earlier call to this node. With such a cursor, it may skip the groups that have
-// no events since that call.
+// ChangedGroups visits the groups that may have events in the time range of a query. Periodic samples do not count as events
+// here. A group may be visited more than once. The cursor is 0, or the result of an earlier call on this node. In the second
+// case, ChangedGroups may skip the groups that have had no events since that call.
 func (n *Node) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
 	return n.history.ChangedGroups(ctx, q, cursor, visit)
 }
@@ -108,8 +110,8 @@ func (n *Node) TxnHistory(ctx context.Context, id string, q history.Query) ([]hi
 	return n.history.Txn(ctx, shard, shard+1, id, q)
 }
 
-// TxnShardHistories returns the events that the shards of transactional ids keep under the empty id, one shard after the
-// other. The query applies to each shard.
+// TxnShardHistories returns the shard-wide history of each transaction shard, one shard after the other. A shard stores this
+// history under the empty transactional id, as copies of events of its ids. The query applies to each shard separately.
 func (n *Node) TxnShardHistories(ctx context.Context, q history.Query) ([]history.Event, error) {
 	return n.history.Txn(ctx, 0, len(n.txns), "", q)
 }

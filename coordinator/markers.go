@@ -55,9 +55,9 @@ func (n *Node) withObstacle(x txn.Explanation) txn.Explanation {
 	return x
 }
 
-// maxMissingMarkerTime replaces maxRetryTime if a request adds a partition that was missing when the marker of an earlier
-// transaction was due. Kafka would accept the request at once, but kcoord must first ask the brokers whether the topic has
-// returned or is a new one.
+// maxMissingMarkerTime replaces maxRetryTime in one case: a request adds a partition that still lacks the marker of an earlier
+// transaction, because the partition did not exist when that marker was due. Kafka would accept the request at once. But kcoord
+// must first ask the brokers whether the old topic has returned, or a new one was created.
 const maxMissingMarkerTime = 5 * time.Second
 
 // retryTimeOf returns how long a request may wait for the producer's earlier transactions.
@@ -84,9 +84,9 @@ func (n *Node) explainMissing(req txn.Request, resp txn.Response) txn.Response {
 	return resp
 }
 
-// MissingMarker describes a transaction that is open in a partition, although the producer's transactional id does not list that
-// partition. isDue means that the node will write its marker. mayBeCommit means that a restore has left its outcome in doubt: it
-// is either the commit in the restored log, or a later transaction.
+// MissingMarker describes a transaction that is open in a partition, although the state of the producer's transactional id does
+// not list that partition. isDue means that the node will write the transaction's marker. mayBeCommit means that a restore has
+// left the outcome in doubt: the open transaction is either the one that the restored log has committed, or a later one.
 func (n *Node) MissingMarker(id txn.ProducerID, topic string, partition int32) (isDue, mayBeCommit bool) {
 	topics := txn.Topics{{Name: txn.NameInTxn(topic), Partitions: []int32{partition}}}
 	return n.comparison.AwaitsMarker(id, topics), n.comparison.MayHoldCommit(id, topics)

@@ -20,7 +20,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// memberChecks is the node's part of package membercheck.
+// memberChecks is the node's state for checking that transactional commits come from current group members: see package
+// membercheck.
 type memberChecks struct {
 	warnings chan membercheck.Warning // for the process's log; see rebalances
 	isLoaded []atomic.Bool            // by shard: its machine has seen the stored refusals
@@ -54,8 +55,8 @@ func (n *Node) MemberChecks() (report membercheck.Report, err error) {
 	return report, err
 }
 
-// askRefused sends a request to each group of a shard that has a record of refused commits, and to each group of the broker whose
-// commits kcoord checks (a guarded group).
+// askRefused sends a request to two kinds of groups in a shard: those with a stored record of refused commits, and those that the
+// broker owns while kcoord still checks their commits (guarded groups).
 func askRefused(s shards.Group, request func(id string) group.Request) error {
 	var ids []string
 	err := owners.Keys(s.PrivateKeys).Parse(ownership.RecordPrefix, func(id, label string) {
@@ -106,12 +107,13 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 	}
 }
 
-// beginRefusal tells a group that has just refused a commit since when the producer may have read records without committing its
-// output. If beginRefusal fails, the client must not see the refusal, so that it sends its offsets again.
+// beginRefusal runs after a group has refused a transactional commit. It tells the group a time: from then on, the producer may
+// have read records without committing its output. If beginRefusal fails, do not report the refusal to the client, so that the
+// client sends its offsets again.
 func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	if since.IsZero() && r.ProducerID >= 0 {
-		// If the history has no event for the producer's start, the time stays unknown. At worst, more records are then processed
-		// twice.
+		// Use the time at which the producer started. If the history has no event for that, the time stays unknown. At worst,
+		// more records are then processed twice.
 		starts, _ := n.TxnHistory(n.ctx, r.TransactionalID, history.Query{Kinds: []history.Kind{history.ProducerStarted}, Last: 1})
 		if len(starts) > 0 && starts[0].Txn != nil {
 			since = starts[0].At.Add(-starts[0].Txn.SinceFirst)
@@ -123,9 +125,9 @@ func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	return err
 }
 
-// OffsetsBeforeRefusals returns the offsets that a group had before its first refused commits, for the argument earlier of
-// membercheck.Record.WayBack. It reads them from the history, and only if an auto-commit may have advanced the offsets that the
-// record stores.
+// OffsetsBeforeRefusals reads from the history which offsets a group had before its first refused commits. Pass the result to
+// membercheck.Record.WayBack, as the argument earlier. The result is nil unless the offsets in refused may be too high, because
+// an auto-commit may have advanced them.
 func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
 	if !refused.IsPreceded {
 		return nil, nil

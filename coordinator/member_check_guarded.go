@@ -61,9 +61,9 @@ func txnCommitOf(id string, c *ownership.Commit) TxnCommit {
 	return r
 }
 
-// offsetsAtBroker returns a group's offsets at the broker, and a time that is no earlier than its latest commit. It omits the
-// offsets that kcoord's own account may not read. If an operator resets the group after a refusal, these partitions go back to
-// the start of their logs.
+// offsetsAtBroker returns a group's offsets at the broker, and an upper bound for the time of the group's latest commit. It omits
+// the offsets that kcoord's own account may not read. So if an operator resets the group after a refused commit, the omitted
+// partitions go back to the start of their logs.
 func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.TopicPartition]int64, time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerWait)
 	defer cancel()
@@ -88,8 +88,9 @@ func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.Topic
 	return committed, time.Now(), nil
 }
 
-// followGuarded sends the current offsets at the broker to each guarded group in a report that has refused commits. The group
-// thus notices commits that have gone beyond its offsets from before the refusal. The next report shows these commits.
+// followGuarded updates the groups in a report that the broker owns, and whose commits kcoord has refused. It passes each group's
+// current offsets at the broker to the group's shard. The shard then notices if an offset has moved beyond its value from before
+// the refusal, and the next report shows that.
 func (n *Node) followGuarded(report membercheck.Report) {
 	for _, g := range report.Groups {
 		if !g.Refusals.IsGuarded || !g.Refusals.Passed.IsZero() {

@@ -138,8 +138,9 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	return g, nil
 }
 
-// goBack lowers the offsets that the mirror copies for a held group to those from before the group's refused commits. kcoord
-// withholds the current offsets from consumers, but the broker would hand them to any consumer.
+// goBack changes the offsets that the mirror is about to copy to the broker, for a group with refused commits. It lowers them to
+// their values from before the refusals. kcoord withholds the group's current offsets from consumers, but the broker would hand
+// them to any consumer.
 func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group.OffsetChange) error {
 	earlier, err := s.n.OffsetsBeforeRefusals(s.n.ctx, id, held)
 	for i, o := range offsets {
@@ -150,8 +151,9 @@ func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group
 	return err
 }
 
-// Committing returns the commits that still lack markers. It asks the shards before it reads the stored unwritten markers. In
-// this order it misses no commit, because those markers are stored before the shard completes the commit.
+// Committing returns the committed transactions that still lack some of their markers. It first asks the shards, and then reads
+// the stored markers that could not be written yet. This order misses no transaction, because such markers are stored before the
+// shard completes the transaction.
 func (s mirrorStore) Committing() (all []mirror.Commit, err error) {
 	responses, err := s.n.txns.AskAll(txn.ListCommitting{})
 	for _, resp := range responses {

@@ -42,15 +42,16 @@ type Options struct {
 	Shards  int // offsets.topic.num.partitions; it must not change after the data folder was created
 	Group   group.Config
 	Log     zerolog.Logger
-	// Topics lets the node find topics that were deleted and created again before it was opened. It may be nil.
+	// Topics lets the node find topics that were deleted and created again before the node started. It may be nil.
 	Topics Topics
 	// Catalog returns the topics that consumer groups assign, or nil while they are not known. It must not block.
 	Catalog func() *group.Catalog
 
-	// Checkpoint and Downgrades are passed on to package upgrade, as Options.Checkpoint and Options.Folder.
+	// Checkpoint copies the backend into a folder. Downgrades is the folder for the checkpoints and reports of downgrades.
+	// Package upgrade gets them as Options.Checkpoint and Options.Folder.
 	Checkpoint func(dir string) (bytes int64, err error)
 	Downgrades string
-	// CheckVersion is passed on to package upgrade, too.
+	// CheckVersion returns an error if a node of the quorum does not know a target version. Package upgrade uses it.
 	CheckVersion func(metadataversion.Target) error
 
 	TxnShards int // transaction.state.log.num.partitions; must not change either; 0 stands for 50
@@ -61,21 +62,22 @@ type Options struct {
 	Brokers     marker.Brokers
 	// CoordinatorEpoch is sent with markers. It must be higher than at any earlier start.
 	CoordinatorEpoch int32
-	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. If it
-	// is set, CoordinatorEpoch may be too low after a restore. It must fail if the node is no longer the leader of its quorum. If
-	// it is nil, the epoch is only incremented in memory.
+	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. It
+	// must fail if the node is no longer the leader of its quorum. A caller that sets this function may pass a CoordinatorEpoch
+	// that is too low after a restore. If the function is nil, the epoch is only incremented in memory.
 	RaiseEpochAbove func(seen int32) (int32, error)
-	// PreviousEpoch is the latest coordinator epoch that was stored before this start; 0: unknown. A marker with a later
-	// epoch proves a restore.
+	// PreviousEpoch is the latest coordinator epoch that was stored before this start, or 0 if it is unknown. If the brokers have
+	// a marker with a later coordinator epoch, the data must have been restored from an older copy.
 	PreviousEpoch int32
 	// RestoredUntil is the time up to which a restored log is complete; zero: unknown.
 	RestoredUntil time.Time
 	// RestoredIsLatest means that the restored log comes from a stopped quorum, and not from a backup. The offsets that kcoord is
 	// known to have copied to the broker are then older than those in the log, whatever their timestamps say.
 	RestoredIsLatest bool
-	// Failover is true if the node takes over in a running quorum. Then its log is complete.
+	// Failover is true if the node becomes the leader of a running quorum. In that case, its log lacks no records.
 	Failover bool
-	// SessionsFrom is the earliest time at which the sessions of stored members start.
+	// SessionsFrom delays the session timeouts of members that are loaded from the log: they do not begin to run before this
+	// time.
 	SessionsFrom time.Time
 
 	// Cluster opens connections to the brokers' own coordinators. If it is set, groups and transactional ids that exist only at
@@ -84,8 +86,8 @@ type Options struct {
 	Cluster func() (s cluster.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new groups and transactional ids that the broker shall coordinate. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
-	// CheckVerification reports whether the brokers ask kcoord to verify transactional writes. It fails if the brokers must ask
-	// kcoord, but cannot. It may be nil.
+	// CheckVerification reports whether the brokers ask kcoord to verify transactional writes. It returns an error if the
+	// cluster's set-up requires that, but the brokers cannot do it. It may be nil.
 	CheckVerification func() (isKcoords bool, err error)
 	// CheckOffsetsReplicas fails if the brokers could direct a group's clients to a coordinator that bypasses kcoord. While it
 	// fails, kcoord takes no group from the broker. It may be nil.
@@ -99,7 +101,7 @@ type Options struct {
 	// Space is the disk of the Backend. While it is full, commits get ErrLoading. It may be nil.
 	Space *diskspace.Disk
 
-	// History contains the settings of the history. Its field Enabled replaces the field History of Group and Txn.
+	// History contains the settings of the history. History.Enabled overrides Group.History and Txn.History.
 	History HistoryConfig
 
 	// IdleMemory limits the memory of groups without members and transactional ids without an open transaction, in
@@ -130,7 +132,7 @@ type Node struct {
 	clock            *clock
 	calendar         *calendar.Calendar
 
-	// These slices have one element for each shard of groups. The shard's lock guards its tally and its codec.
+	// These slices have one element for each shard of groups. A shard's lock guards its elements of groupTallies and groupCodecs.
 	groups       shards.Groups
 	groupTallies []groupTally
 	groupCodecs  []*state.Codec
@@ -297,7 +299,8 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 }
 
 // fire fires the due timers of shard i. It waits while a lack of disk space blocks writes, because most timers write: see package
-// room. It then waits a little longer, so that clients can repeat the refused requests that should have renewed their sessions.
+// room. Afterwards it waits a few more seconds. Requests that would have renewed sessions were refused meanwhile, and clients
+// need time to repeat them.
 func (n *Node) fire(i int) {
 	const grace = 6 * time.Second // longer than the libraries' default back-offs
 	for n.o.Space.WasBlocked(grace) {

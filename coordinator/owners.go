@@ -40,9 +40,11 @@ func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s shards.Shard[Req, Rec, Resp,
 	}
 }
 
-// isOfProduce reports whether a request verifies a Produce. This matters if kcoord's account may not describe the transactional
-// id. A Produce arrives at the leader of its partition, which cannot say whether the brokers have that id. But kcoord does not
-// have the id, so only a broker can have started the producer.
+// isOfProduce reports whether a request verifies a transactional Produce.
+//
+// This matters if kcoord does not have the transactional id, and its account may not describe that id at the brokers. kcoord
+// cannot ask on the client's connection instead: a Produce goes to the leader of its partition, which cannot say whether the
+// brokers have the id. But kcoord has not started this producer, so a broker must have, and the broker counts as the owner.
 func isOfProduce(req any) bool {
 	switch req.(type) {
 	case txn.BeginWrite, txn.AddImplicit:
@@ -129,8 +131,8 @@ func (n *Node) Cluster() cluster.Brokers {
 	return n.owners.Cluster
 }
 
-// ownedShards implements owners.Shards. Unlike transactions, its requests do not wait until the node has compared its log with
-// the brokers, because the owners do not depend on that.
+// ownedShards implements owners.Shards. Requests about transactions wait until the node has compared its log with the brokers.
+// The requests of ownedShards do not wait, because that comparison does not affect who owns a group or transactional id.
 type ownedShards struct{ n *Node }
 
 func (o ownedShards) Offer(name entity.Name, req ownership.Request, reply func(any, error)) (why error) {

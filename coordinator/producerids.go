@@ -171,8 +171,8 @@ func (p *idPool) refill(n int) (more bool) {
 	return more
 }
 
-// fetch gets about n ids, or an error. It returns early if producers wait, because each id takes a second under a
-// request quota.
+// fetch gets about n ids, or an error. If producers are waiting, it returns as soon as it has any ids. Getting all n could take
+// long, because a request quota can delay each id by a second.
 func (p *idPool) fetch(n int) (ids []txn.ProducerID, err error) {
 	for len(ids) < n {
 		p.mu.Lock()

@@ -123,7 +123,8 @@ func letRejoin(req group.Request, reply func(group.Response, error)) func(group.
 	}
 }
 
-// withRestores wraps the movers of groups and of transactional ids, so that they also compare restored ones with the broker.
+// withRestores extends the code that moves groups and transactional ids between kcoord and the broker. The returned version also
+// compares each restored group or id with the broker's state, to decide who owns it.
 func (n *Node) withRestores(m owners.Moves) owners.Moves {
 	c := &restored.Comparer{Options: restored.Options{
 		Owners: n.owners, Mirror: n.mirror, Log: n.o.Log, Txn: n.awaitStoredTxn, Group: n.groups.Ask, AwaitTopics: n.topics.Await,

@@ -20,7 +20,8 @@ import (
 // CONCURRENT_TRANSACTIONS and retry after 20 ms or more. For a short transaction, that is a long delay.
 const maxRetryTime = 100 * time.Millisecond
 
-// maxLookTime is how much longer a request waits while kcoord looks for late records. Some libraries hardly retry.
+// maxLookTime is how much longer a request may wait while kcoord checks for records that arrived after their transaction's
+// marker. Waiting is better than an error, because some client libraries hardly retry.
 const maxLookTime = 3 * time.Second
 
 // retryQueue holds requests that got CONCURRENT_TRANSACTIONS. They run again when the previous transaction may be
@@ -45,9 +46,11 @@ func (q *retryQueue) wakeupsOf(id string) *atomic.Uint32 {
 	return &q.wakeups[maphash.String(wakeupSeed, id)%uint64(len(q.wakeups))]
 }
 
-// add queues the function run, unless the queue is closed. The queue calls run once: in runAll, in close, or when the given
-// time is over. The argument wakeups is the id's count from before the refused attempt. If runAll was called since then, the
-// refusal may be out of date, so add calls run itself.
+// add queues the function run, unless the queue is closed. The queue calls run exactly once: in runAll, in close, or when the
+// time after has passed.
+//
+// The caller must read the id's wakeup count before it sends the request, and pass it as wakeups. If runAll has raised the count
+// since then, the refusal of the request may be out of date. In that case add calls run at once.
 func (q *retryQueue) add(id string, wakeups uint32, after time.Duration, run func()) (isAccepted bool) {
 	q.mu.Lock()
 	if !q.closed && q.wakeupsOf(id).Load() != wakeups {
@@ -114,8 +117,8 @@ func (q *retryQueue) close() {
 	}
 }
 
-// txnWithRetry sends a request, and sends it again while the previous transaction is not complete. While DrainWrites holds back
-// writes, a write waits even beyond the time until, because refusals would use up the producer's retries.
+// txnWithRetry sends a request, and repeats it while the producer's previous transaction is not complete. It normally gives up at
+// the time until. But a write that DrainWrites holds back keeps waiting, because refusals would use up the producer's retries.
 func (n *Node) txnWithRetry(req txn.Request, until time.Time, reply func(txn.Response, error)) {
 	id, _ := req.Entity()
 	wakeups := n.retries.wakeupsOf(id).Load()

@@ -82,7 +82,7 @@ func (n *Node) OftenRebalancedGroups(ctx context.Context) ([]string, error) {
 	return n.history.Unusual(ctx, false)
 }
 
-// storedScan collects the offsets of one stored group after the other. These groups have no members.
+// storedScan collects the offsets of groups that are read from disk, one group at a time. These groups have no members.
 type storedScan struct {
 	ids   []string
 	visit func(group.Scanned)

@@ -101,8 +101,8 @@ func (n *Node) Stats() Stats {
 // OpenedAt returns when Open was called. In a quorum, that is the start of the term.
 func (n *Node) OpenedAt() time.Time { return n.openedAt }
 
-// Opened returns how many shards of groups were opened at least once. It blocks while any shard hangs, even a shard of
-// transactional ids.
+// Opened returns how many group shards were opened at least once, and the number of all group shards. It visits the transaction
+// shards too, so it blocks while a shard of either kind hangs.
 func (n *Node) Opened() (opened, all int) {
 	for _, sh := range n.txns {
 		sh.Look(func(shards.TxnMachine) {})

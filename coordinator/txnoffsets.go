@@ -71,12 +71,11 @@ func (n *Node) CommitInTxn(r TxnCommit, reply func(group.TxnCommitted, error)) {
 	})
 }
 
-// beginCommit checks in the transaction's shard whether offsets may be committed. The function reply must call end
-// exactly once. Until then, the commit counts as in flight.
+// beginCommit checks in the transaction's shard whether offsets may be committed. The function reply must call end exactly once.
+// Until then, the commit counts as in flight.
 //
-// If retry is true, beginCommit waits until the previous transaction is complete. During that time the commit does not
-// count as in flight. Otherwise the two would wait for each other, because the markers of the previous transaction wait
-// for commits in flight.
+// If retry is true, beginCommit waits until the producer's previous transaction is complete. The markers of that transaction wait
+// for all commits in flight. So this commit does not count as in flight during its wait, or there would be a deadlock.
 func (n *Node) beginCommit(producer int64, check txn.Request, retry bool, reply func(resp txn.Response, end func(), err error)) {
 	batch := n.commits.begin(producer)
 	end := func() { n.commits.end(producer, batch) }
@@ -147,8 +146,8 @@ func (n *Node) Marker(partition int32, m group.Marker, reply func(group.Response
 	})
 }
 
-// writeGroupMarker is marker.Options.Group. If the shard refuses the marker, the transaction has already ended, so this
-// is not an error.
+// writeGroupMarker writes a transaction marker to a shard of groups, as marker.Options.Group. If the shard refuses the marker,
+// the transaction has already ended, so this is not an error.
 func (n *Node) writeGroupMarker(partition int32, m marker.Marker, reply func(error)) {
 	n.Marker(partition, group.Marker{
 		Producer: int64(m.Producer.ID), Epoch: int16(m.Producer.Epoch), Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,

@@ -2,9 +2,9 @@ package coordinator
 
 import "sync"
 
-// workers run the second part of operations that involve two shards. The first shard's reply comes on the goroutine
-// that the storage uses for all shards. This goroutine must not wait while the second shard loads a group. So each
-// workerKey has its own worker while there is work for it. A worker runs functions in order.
+// workers run the second part of an operation that involves two shards. The first shard delivers its reply on a storage goroutine
+// that all shards share. That goroutine must not wait while the second shard loads a group, so it passes the work to a worker.
+// Each workerKey has its own worker while there is work for that key. A worker runs its functions in order.
 type workers struct {
 	mu      sync.Mutex
 	queues  map[workerKey][]func() // a key is present while its worker runs
@@ -17,7 +17,7 @@ type workers struct {
 // which costs about as much as its work.
 const maxIdleWorkers = 64
 
-// job is the first function of a worker.
+// job starts an idle goroutine on a key. It contains the key and the first function to run.
 type job struct {
 	key workerKey
 	f   func()

@@ -45,11 +45,11 @@ var featureTable = [features]struct {
 }{
 	TransactionVersion: {"transaction.version", []level{{}, {since: V4_0_IV2}, {since: V4_0_IV2}}},
 	GroupVersion:       {"group.version", []level{{}, {since: V4_0_IV0}}},
-	// Kafka 3.9 and 4.0 also required 3.9-IV0 for level 1. Kafka 4.4 does not.
+	// Kafka 4.4 allows level 1 of kraft.version at any metadata.version. Kafka 3.9 and 4.0 required at least 3.9-IV0.
 	KRaftVersion:   {"kraft.version", []level{{}, {since: V3_9_IV0}}},
 	ShareVersion:   {"share.version", []level{{}, {since: V4_2_IV0}, {since: V4_4_IV0}}},
 	StreamsVersion: {"streams.version", []level{{}, {since: V4_2_IV1}}},
-	// Level 1 is the default since 4.1, but it is allowed as soon as the controller's records can hold it.
+	// Level 1 is the default since 4.1-IV0. It is already allowed at 4.0-IV1, where the controller's records can hold its data.
 	EligibleLeaderReplicasVersion: {"eligible.leader.replicas.version", []level{{}, {since: V4_1_IV0, requires: V4_0_IV1}}},
 }
 

@@ -58,8 +58,8 @@ func (rw *Rewriter) Reads(log Log, key, value []byte) bool {
 	return rw.reader.Read(log, key, value) == Read
 }
 
-// knows is like Reader.Knows, but false for types whose feature is off. Kafka would keep these records, and would bring
-// back groups with outdated members when the feature is turned on again.
+// knows is like Reader.Knows, but returns false for record types whose feature is off in the target. If such records stayed,
+// Kafka would keep them. It would then bring back groups with outdated members when the feature is turned on again.
 func (rw *Rewriter) knows(t groupmeta.Type) bool {
 	if !rw.reader.Knows(t) {
 		return false

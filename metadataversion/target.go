@@ -2,7 +2,7 @@ package metadataversion
 
 import "fmt"
 
-// unknownPatch is the patch number of a release if only its line is known.
+// unknownPatch is the patch number of a release of which only the major and minor version are known, such as 3.4.
 const unknownPatch = -1
 
 // Release is a release of Kafka: a line such as 3.4 and a patch number.
@@ -26,8 +26,8 @@ func (r Release) String() string {
 	return fmt.Sprintf("%s.%d", r.last.Release(), r.Patch)
 }
 
-// Tolerates reports whether the release has KIP-915, and so skips unknown record types and tagged fields. A release
-// without a patch number counts as the first of its line.
+// Tolerates reports whether the release has KIP-915, and so skips unknown record types and tagged fields. A release without a
+// patch number, such as 3.4, counts as 3.4.0.
 func (r Release) Tolerates() bool {
 	if states[r.last].tolerates {
 		return true
@@ -36,7 +36,7 @@ func (r Release) Tolerates() bool {
 	return ok && r.Patch >= first
 }
 
-// Tolerant returns the nearest release that tolerates newer records. It belongs to the line of r or to a later one.
+// Tolerant returns the earliest release, from r on, that skips unknown record types and tagged fields (KIP-915).
 func (r Release) Tolerant() Release {
 	if r.Tolerates() {
 		return r
@@ -57,7 +57,8 @@ type Target struct {
 	Release Release
 }
 
-// TargetOf returns v with its default features and the first release of its line.
+// TargetOf returns the Target for v with the default feature levels. Its release is the one that introduced v, without a patch
+// number.
 func TargetOf(v Version) Target { return Target{v, Defaults(v), ReleaseOf(v)} }
 
 // At returns the target with the given feature levels.

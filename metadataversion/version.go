@@ -55,8 +55,8 @@ func (v Version) Release() string {
 	return release
 }
 
-// DidMetadataChange reports whether v changed the format of KRaft's own metadata. The coordinators' records are not
-// part of it.
+// DidMetadataChange reports whether v changed the format of KRaft's own metadata. It says nothing about the records of the group
+// and transaction coordinators.
 func (v Version) DidMetadataChange() bool { return v.Known() && versions[v].changed }
 
 // Previous returns the version before v, or false for the first version.

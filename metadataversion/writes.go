@@ -82,8 +82,8 @@ func (w RecordVersions) Of(t groupmeta.Type) int16 {
 	return None
 }
 
-// familyOf returns the record family of a type in the group log. For a type that kcoord does not know, it returns the
-// constant records, which stands for no family.
+// familyOf returns the Record (family of record types) to which a type in the group log belongs. For a type that kcoord does not
+// know, it returns the constant named records, which is not a valid family.
 func familyOf(t groupmeta.Type) Record {
 	switch {
 	case t == groupmeta.TypeLegacyOffsetCommit || t == groupmeta.TypeOffsetCommit:

@@ -52,7 +52,7 @@ func bytesSize(b []byte) int {
 // varintSize returns the size of a non-negative number as a zigzag varint.
 func varintSize(n int) int { return (bits.Len64(uint64(n)<<1|1) + 6) / 7 }
 
-// Class tells when a record of an entity is read.
+// Class determines when a record is read: when its shard is opened, or only when its group or transactional id is loaded.
 type Class uint8
 
 const (
@@ -115,9 +115,9 @@ type Log interface {
 	// Current reports whether this node certainly still leads its quorum. Outside a quorum it is always
 	// true. State that was read before Current returned true is not stale.
 	Current() bool
-	// Confirm asks the quorum whether this node still leads it. If so, the backend calls the function confirmed.
-	// Otherwise the function durable gets an error. Confirmations arrive in order, and confirmed must follow the same
-	// rules as durable.
+	// Confirm asks the quorum whether this node is still its leader. If it is, the backend calls confirmed. Otherwise the backend
+	// passes an error to the callback durable that was given to Backend.Open. Confirmations arrive in order. The rules for the
+	// callback durable also apply to confirmed.
 	Confirm(confirmed func())
 	// Load visits the latest durable record of each key of an entity, without tombstones: first the headers, then the
 	// bodies, each in key order. Then it visits the pending records in offset order. Records of a committed transaction

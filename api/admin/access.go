@@ -27,7 +27,9 @@ import (
 type Access struct {
 	TLS    *tls.Config // nil: no TLS
 	Tokens *Tokens     // may be nil
-	// AsksKernel refuses callers without credentials, except as AdmitsOperators says. The connections must come from localuser.Listen.
+	// AsksKernel makes the server refuse callers without credentials. The only exception is a local user whom the kernel
+	// identifies as an operator of this machine, and only if AdmitsOperators is true. The connections must come from
+	// localuser.Listen.
 	AsksKernel bool
 
 	// OnAdmit gets the remote address of each call that passes authentication. It may be nil.

@@ -53,7 +53,8 @@ func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backup
 	default:
 		return status.Errorf(codes.ResourceExhausted, "%d other backups are being saved: wait for them, or stop them", maxSaving)
 	}
-	// Send blocks while the client does not read. So another goroutine reads the log, and releases it when the term ends.
+	// Send blocks while the client does not read. So another goroutine reads the log, which lets it release the log when the
+	// leader's term ends.
 	w := &chunkWriter{ctx: ctx, draining: b.draining, chunks: make(chan *adminpb.SaveBackupResponse)}
 	var failure error
 	go func() {

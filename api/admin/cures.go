@@ -42,7 +42,8 @@ func (c *cures) PlanCure(ctx context.Context, req *adminpb.PlanCureRequest) (*ad
 	}, nil
 }
 
-// ApplyCure fences the refused producers, sets the offsets, and ends the refusals.
+// ApplyCure makes kcoord accept a group's transactional commits again. It first fences the producers whose commits were refused,
+// and sets the offsets of the plan.
 func (c *cures) ApplyCure(ctx context.Context, req *adminpb.CurePlan) (*adminpb.ApplyCureResponse, error) {
 	offsets := planOf(&adminpb.OffsetsPlan{Group: req.GetGroup(), Changes: req.GetChanges(), Reason: new("")})
 	plan := &plans.CurePlan{Plan: *offsets, Refusals: req.GetRefusals(), NeedsChoice: req.GetNeedsChoice()}

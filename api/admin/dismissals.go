@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// maxDismissed limits how many events can be dismissed for one group at once. A read of the group's history returns fewer.
+	// maxDismissed limits how many events can be dismissed for one group at once. A real plan stays below it, because a read of
+	// the group's history returns fewer events.
 	maxDismissed = 50_000
 	// dismissalWriters is the number of concurrent writes of dismissals. They let many groups share one sync of the disk.
 	dismissalWriters = 64
@@ -27,7 +28,8 @@ const (
 
 var errNoAccidents = status.Error(codes.Unimplemented, "this server does not look for accidents")
 
-// PlanDismissal returns the accidents that a request selects.
+// PlanDismissal lists the accidents, such as unintended resets of offsets, that an operator wants kcoord to stop reporting. The
+// request selects them.
 func (c *cures) PlanDismissal(ctx context.Context, req *adminpb.PlanDismissalRequest) (*adminpb.DismissalPlan, error) {
 	node := c.planner.Inspector.Node()
 	if node == nil || c.logs == nil {
@@ -57,7 +59,8 @@ func (c *cures) PlanDismissal(ctx context.Context, req *adminpb.PlanDismissalReq
 	return plan, nil
 }
 
-// selectGroups returns the named groups, or else the matching ones that may have an accident. The result is sorted.
+// selectGroups returns the groups that the request names, in sorted order. If it names none, the result has the groups that match
+// its patterns and may have had an accident, such as an unintended reset.
 func (c *cures) selectGroups(ctx context.Context, node *coordinator.Node, req *adminpb.PlanDismissalRequest) ([]string, error) {
 	if len(req.GetGroups()) > 0 && len(req.GetPatterns()) > 0 {
 		return nil, status.Error(codes.InvalidArgument, "set either groups or patterns")
@@ -88,7 +91,7 @@ func (c *cures) selectGroups(ctx context.Context, node *coordinator.Node, req *a
 	}), nil
 }
 
-// ApplyDismissal ends the findings about the accidents of a plan.
+// ApplyDismissal makes kcoord stop reporting the accidents in a plan, such as unintended resets. It changes no offsets.
 func (c *cures) ApplyDismissal(ctx context.Context, plan *adminpb.DismissalPlan) (*adminpb.ApplyDismissalResponse, error) {
 	node := c.planner.Inspector.Node()
 	if node == nil {

@@ -35,7 +35,8 @@ func (t *transactions) PlanAbort(ctx context.Context, req *adminpb.PlanAbortRequ
 	return t.planHanging(ctx, req)
 }
 
-// PlanCommit plans to commit the transaction of a transactional id, or one in doubt.
+// PlanCommit plans to commit either the open transaction of a transactional id, or a transaction in doubt. The latter is an open
+// transaction whose decision a restore may have lost.
 func (t *transactions) PlanCommit(ctx context.Context, req *adminpb.PlanCommitRequest) (*adminpb.AbortPlan, error) {
 	return t.planEnd(ctx, req, true)
 }
@@ -210,9 +211,10 @@ func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *a
 	}) {
 		return refuse("a group has refused its offsets")
 	}
-	// The events may not show a refusal: they can be lost, and a refusal by the broker causes none. But a producer adds the
-	// group's partition to the transaction before it sends offsets, so look for such partitions without offsets. With transaction
-	// version 1, a group that the broker coordinates also adds a shard of kcoord, which gets no offsets.
+	// The offsets may have been refused without an event: events can be lost, and a refusal by the broker causes none. But a
+	// producer adds the group's partition to the transaction before it sends offsets. So look for a group's partition that is in
+	// the transaction and has no offsets. One such case is normal: with transaction version 1, a commit to a group of the broker
+	// also adds a shard of kcoord, which gets no offsets.
 	groups, err := t.groupsByShard(ctx, x)
 	if err != nil {
 		return err

@@ -34,9 +34,9 @@ type Router func(ctx context.Context) (Route, bool)
 const (
 	// leaderTimeout is how long a call waits for an election.
 	leaderTimeout = 3 * time.Second
-	// callerKey is the metadata with the address of the client of a forwarded call.
+	// callerKey is the gRPC metadata key for the address of the client whose call was forwarded.
 	callerKey = "kcoord-caller"
-	// principalKey is the metadata with the principal of that client.
+	// principalKey is the gRPC metadata key for the principal of the client whose call was forwarded.
 	principalKey = "kcoord-principal-bin"
 	// answeredKey is a trailer that distinguishes the leader's errors from those of the connection.
 	answeredKey = "kcoord-answered"

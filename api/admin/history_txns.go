@@ -17,13 +17,14 @@ const (
 	maxTxnRecords = 4096
 	// maxTxnEvents limits the events that Of returns.
 	maxTxnEvents = 256
-	// maxFencesOfID keeps one id from filling the list of all fences.
+	// maxFencesOfID limits the events of one transactional id in the result of Fences, so that one id cannot fill that list.
 	maxFencesOfID = 10
 	// maxRebalance is the default rebalance timeout of Kafka's clients.
 	maxRebalance = 5 * time.Minute
 )
 
-// txnHistory reads from the history of a node. Without a node or a history, only the events in memory count.
+// txnHistory reads the events of transactional ids from a node's stored history. If there is no node or no stored history, its
+// methods use only the events in memory that the caller passes.
 type txnHistory struct{ Node *coordinator.Node }
 
 // IsOff reports whether there is no history.
@@ -58,7 +59,8 @@ func (r txnHistory) addDepartures(ctx context.Context, events []txn.Event, conve
 		}
 		past, isRead := ofGroup[ev.Member.Group]
 		if !isRead {
-			// The rebalance that has removed the member may end after the refusal.
+			// Read beyond the time of the refused commit, because the rebalance that removed the member may have ended only
+			// later.
 			q := history.Query{Kinds: []history.Kind{history.Rebalanced, history.CommitRefused}, Until: ev.At.Add(maxRebalance), Last: maxTxnRecords}
 			var err error
 			if past, err = r.Node.GroupHistory(ctx, ev.Member.Group, q); err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// stateInDoubt is the state in the plan for a transaction whose decision may have been lost in a restore.
+// stateInDoubt is the State of an AbortPlan for a transaction in doubt. Such a transaction is open, but a restore from a backup
+// may have lost the decision to commit or abort it.
 const stateInDoubt = "InDoubt"
 
 const (
@@ -61,8 +62,8 @@ func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.In
 	})
 }
 
-// selectDoubts returns the transaction in doubt that the arguments identify, if there is one. It fails if they could also mean
-// another transaction. Finding none is an error only if the transactional id is empty.
+// selectDoubts returns the transaction in doubt that a transactional id or a producer id identifies, if there is one. It fails if
+// the arguments could also mean another transaction. If there is no match, it fails only if the transactional id is empty.
 func (t *transactions) selectDoubts(ctx context.Context, id string, producer *int64) ([]coordinator.InDoubt, error) {
 	if id != "" && len(t.storedDoubts(id, producer)) == 0 {
 		return nil, nil
@@ -90,7 +91,7 @@ func (t *transactions) selectDoubts(ctx context.Context, id string, producer *in
 			"transactional id %q has two open transactions: add --producer-id %d for the one in doubt, or --producer-id %d --producer-epoch %d for the ongoing one",
 			id, doubts[0].Producer.ID, x.Producer.ID, x.Producer.Epoch)
 	}
-	// The caller may mean a transaction of the new producer that has just ended.
+	// The transactional id may have a new producer, and the caller may mean a transaction that this producer has just ended.
 	return nil, status.Errorf(codes.FailedPrecondition,
 		"transactional id %q may have a new producer: add --producer-id %d for its transaction in doubt", id, doubts[0].Producer.ID)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
-// A page consists of whole shards, and its number is that of its first shard. It grows by a twentieth of the shards at a
-// time, until it has pageSize groups.
+// A page of groups consists of whole shards, and the page number is the index of its first shard. The page is filled in steps of
+// 1/pageSteps of all shards, until it has pageSize groups.
 const pageSteps = 20
 
 var pageSize = 25_000 // tests lower it

@@ -32,7 +32,8 @@ func (o *offsets) ListOffsets(ctx context.Context, req *adminpb.ListOffsetsReque
 	return o.listCommitted(ctx, req)
 }
 
-// listPartitions returns the wanted partitions that the brokers have. It reads no group.
+// listPartitions returns those of the wanted partitions that exist at the brokers. The response has no committed offsets, because
+// it concerns no group.
 func (o *offsets) listPartitions(ctx context.Context, wanted inspect.Selection) *adminpb.ListOffsetsResponse {
 	logs, err := o.logs.Ranges(ctx, wanted.Topics())
 	var found []lags.Partition

@@ -191,7 +191,8 @@ type retriable struct{ error }
 // errUnconfirmed means that an attempt timed out, and the retry found the change already in the log.
 var errUnconfirmed = status.Error(codes.Unavailable, "the change is in the leader's log, but may not be committed yet: check the voters with kcoord quorum describe")
 
-// changeVoters attempts a change until the leader is ready for it.
+// changeVoters calls attempt to change the voters. It retries for up to voterChangeTimeout while the leader is not ready for the
+// change.
 func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.Description) error) error {
 	if q.replica == nil {
 		return errAlone
@@ -214,8 +215,8 @@ func (q *quorumService) changeVoters(ctx context.Context, attempt func(quorum.De
 	}
 }
 
-// findMember returns the member that a request names. Among several disks of a node, it takes the one that responded
-// last.
+// findMember returns the member that a request names. A node can appear several times, with different directory ids. If several
+// entries match, findMember takes the one that responded last.
 func findMember(members []quorum.Progress, req *adminpb.VoterRequest) (m quorum.Member, ok bool) {
 	var latest time.Time
 	for _, p := range members {

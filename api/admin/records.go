@@ -57,7 +57,8 @@ func (r *records) ListRecords(req *adminpb.ListRecordsRequest, stream adminpb.Re
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// Send blocks while the client does not read. So another goroutine reads the log, and releases it when the term ends.
+	// Send blocks while the client does not read. So the log is read on another goroutine, which can release the log when this
+	// node's term as the leader ends.
 	pages := make(chan []*adminpb.StoredRecord)
 	var failure error
 	go func() {

@@ -73,7 +73,8 @@ func batchMessages(batches []*restore.Batch) (all []*adminpb.ChangeBatch) {
 	return all
 }
 
-// authorOf returns the client of a gRPC call, like actorOf. It adds the command for many groups that the call may be part of.
+// authorOf returns the client of a gRPC call, like actorOf. If the call is part of a command that changes many groups, the result
+// also identifies that command.
 func authorOf(ctx context.Context, c *adminpb.Command) history.Actor {
 	by := actorOf(ctx)
 	by.Command = history.Command{ID: c.GetId(), Groups: c.GetGroups()}

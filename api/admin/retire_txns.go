@@ -67,7 +67,7 @@ func (t *transactions) retire(ctx context.Context, req *adminpb.RetirementReques
 	return resp, moveStatus(err)
 }
 
-// addUses says when the listed ids were last used, and which are retired.
+// addUses adds two facts to each transactional id in the response: when it was last used, and whether an operator has retired it.
 func (t *transactions) addUses(ctx context.Context, notes map[string]txn.MoveNotes, resp *adminpb.ListTransactionsResponse) error {
 	shards, err := inspect.Await(ctx, func(reply func([]txn.Response, error)) { t.coordinator.EachTxn(txn.ListUses{}, reply) })
 	if err != nil {

@@ -70,18 +70,21 @@ type Options struct {
 	Node        *adminpb.DescribeNodeResponse
 	Log         zerolog.Logger // gets a line for each change
 	Backups     Backups
-	// CurrentNode returns the Node behind Coordinator, for moves and the broker's names. It returns nil until a node is open.
+	// CurrentNode returns the Node behind Coordinator, or nil until a node is open. The API uses it, for example, to inspect the
+	// groups and transactional ids that the broker owns, and to move them between the broker and kcoord.
 	CurrentNode func() *coordinator.Node
 	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
 	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. nil: the broker is embedded.
 	ClusterVersion func() string
 	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. It may be nil.
 	FeatureNeeds func() []features.Need
-	// RefusedDowngrade returns the details of the latest refusal of a change of features, or nil. It may be nil.
+	// RefusedDowngrade returns why kcoord last refused a change of Kafka's features, or nil if there is no such refusal. The
+	// field itself may be nil.
 	RefusedDowngrade func() *features.Refusal
-	// Metrics gets the counter of accidents. If it is set, the server also looks for accidents and samples the logs, until Drain.
+	// Metrics is where the server registers its counter of accidents, such as mistaken offset resets. If Metrics is set, the
+	// server also looks for accidents and samples the partitions' logs in the background, until Drain is called.
 	Metrics prometheus.Registerer
-	// Condition returns the part of the node's description that changes.
+	// Condition returns the node's current condition for DescribeNode, such as its problems and the brokers that it sees.
 	Condition func(context.Context) *adminpb.NodeCondition
 	// Replicas asks the brokers which replicas are in sync.
 	Replicas func(context.Context) (cluster.Replicas, error)

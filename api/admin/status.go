@@ -20,7 +20,7 @@ func withDetail(s *status.Status, detail protoadapt.MessageV1) error {
 	return s.Err()
 }
 
-// Details travel in a header, whose size is limited.
+// These constants limit the lists in the details of an error. gRPC sends the details in a header, whose size is limited.
 const maxDifferences, maxCandidateChanges = 10_000, 4
 
 // planStatus gives a refusal of package plans its status and its detail. It returns other errors unchanged.

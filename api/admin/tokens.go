@@ -19,7 +19,8 @@ type Tokens struct {
 
 	mu     sync.Mutex
 	byHash map[tokenHash]token
-	// hadWriter stays true until a restart. Otherwise a revocation or an unreadable file would let in the operators of this machine.
+	// hadWriter is true if a token has had the role write since the start. It stays true until a restart. While it is false, the
+	// operators of this machine may get in without a token. A revoked token or an unreadable file must not allow that again.
 	hadWriter bool
 }
 

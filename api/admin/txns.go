@@ -107,9 +107,9 @@ func (t *transactions) listedTxns(listed []inspect.ListedTxn, isAtBroker bool) (
 	return all
 }
 
-// addMoveNotes marks the transactional ids that wait for a change of owner, and those whose producer still needs kcoord after the
-// id has returned to the broker. It also adds the latter to a list of kcoord's own ids, because operators stop kcoord when that
-// list is empty.
+// addMoveNotes marks two kinds of transactional ids in a list: ids that wait for a change of owner, and ids that are back at the
+// broker but whose producer still needs kcoord. It also adds ids of the second kind to a list of kcoord's own ids. The reason is
+// that operators stop kcoord as soon as that list is empty.
 func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, notes map[string]txn.MoveNotes, resp *adminpb.ListTransactionsResponse) {
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		n := notes[x.TransactionalId]
@@ -314,7 +314,7 @@ func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.Expl
 	return &adminpb.ExplainTransactionResponse{Transaction: d, Events: events, HistoryOff: reader.IsOff()}, nil
 }
 
-// overviewLimit returns the length of a list of the service Producers.
+// overviewLimit returns how many entries ListFences and ListOpenTransactions may return, given the limit in the request.
 func overviewLimit(requested int32) (int, error) {
 	if requested < 0 {
 		return 0, status.Errorf(codes.InvalidArgument, "the limit %d is negative: use 0 for the default", requested)
@@ -322,7 +322,7 @@ func overviewLimit(requested int32) (int, error) {
 	return int(min(cmp.Or(requested, 100), 1000)), nil
 }
 
-// ListFences lists the latest fences and refusals of all shards.
+// ListFences lists the latest events of all shards in which a producer was fenced or its request was refused.
 func (t *transactions) ListFences(ctx context.Context, req *adminpb.ListFencesRequest) (*adminpb.ListFencesResponse, error) {
 	limit, err := overviewLimit(req.GetLimit())
 	if err != nil {

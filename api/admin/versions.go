@@ -101,7 +101,7 @@ func unservedClients(n *coordinator.Node, current metadataversion.Version, lates
 	return &adminpb.UnservedClients{Groups: shortNames(groups), TransactionalIds: shortNames(ids), UpgradeTo: to.String()}
 }
 
-// shortNames limits the size of a response, because a client can choose a name of 32 KB.
+// shortNames shortens long names to keep a response small. A client can choose a name of up to 32 KB.
 func shortNames(names []string) (all []string) {
 	for _, name := range names {
 		all = append(all, table.Fit(validUTF8(name), 249))

@@ -121,7 +121,8 @@ func isDisconnect(err error) bool {
 	return hasClosed || isNetwork && op.Op != "remote error"                    // a remote error is a TLS alert
 }
 
-// route serves a connection, or hands it to its service. After an error, the caller closes the connection.
+// route authenticates a new connection. It then serves the connection's Kafka requests, or hands the connection to the raft
+// replica if it comes from another node. After an error, the caller must close the connection.
 func (p *Port) route(raw net.Conn, s *session) error {
 	conn, first, err := p.identify(raw, s)
 	if err != nil {

@@ -122,7 +122,8 @@ func (c *conn) isBroker(id, sidecarNode int32) bool {
 	return node < 0 || id == node
 }
 
-// ReachesBroker implements call.Broker. A gateway's own port may reach any broker.
+// ReachesBroker implements call.Broker. A connection to a gateway's own port may be forwarded to any broker, so the result for
+// such a connection is true only if no other broker is live.
 func (c *conn) ReachesBroker(id int32) bool {
 	if c.origin != nil {
 		return c.isBroker(id, c.origin.latest.Load().Broker)

@@ -144,7 +144,8 @@ func (c *conn) betweenRequests(ask func()) {
 	}
 }
 
-// While the broker's own group coordinator starts, GroupOperations asks again after each pause, up to a limit.
+// While the broker's own group coordinator starts, GroupOperations retries up to coordinatorPauses times. It waits
+// coordinatorPause before each retry.
 const (
 	coordinatorPause  = 200 * time.Millisecond
 	coordinatorPauses = 25

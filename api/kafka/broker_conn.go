@@ -65,7 +65,8 @@ func (c *conn) ConnectToBroker() error {
 	return nil
 }
 
-// mayReplaceBroker reports whether the connection to the broker has ended, and a new one would have the client's identity.
+// mayReplaceBroker reports whether the connection to the broker has ended, and may be replaced. After a SASL login it may not,
+// because a new connection would lack the client's identity.
 func (c *conn) mayReplaceBroker() bool {
 	return len(c.responsesEnded) > 0 && c.session == nil && c.endError() == nil
 }
@@ -112,8 +113,8 @@ func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	return nc, g, err
 }
 
-// shareVersions returns a response with only the versions of the broker's APIs. Connections share it while the versions
-// are the same. A copy for each connection would be as large as the connection itself.
+// shareVersions reduces a broker's ApiVersions response to its list of API versions. All connections of the port share the result
+// while that list stays the same. A copy for each connection would take as much memory as the connection itself.
 func (p *port) shareVersions(resp *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
 	isSame := func(a, b kmsg.ApiVersionsResponseApiKey) bool {
 		return a.ApiKey == b.ApiKey && a.MinVersion == b.MinVersion && a.MaxVersion == b.MaxVersion
@@ -196,12 +197,13 @@ func (c *conn) checkBrokerIsUp() error {
 	return err
 }
 
-// maxProducePause makes ten retries last as long as the default delivery.timeout.ms of Java's producer.
+// maxProducePause limits the wait in pauseProducer. With it, ten retries of a producer last as long as the default
+// delivery.timeout.ms of Java's producer.
 const maxProducePause = 12 * time.Second
 
 // pauseProducer waits for the broker to return before kcoord closes a connection whose Produce could not be forwarded. Otherwise
-// producers would use up their retries while the broker restarts. A single sidecar cannot refuse connections like a dead broker,
-// because it is also the coordinator.
+// producers would use up their retries while the broker restarts. A dead broker would slow them down by refusing connections. A
+// sidecar without a quorum cannot do that, because clients still need it as their coordinator.
 func (c *conn) pauseProducer() {
 	up := c.srv.o.Upstream
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {

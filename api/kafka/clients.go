@@ -30,7 +30,7 @@ func (s *Server) Clients() []clients.Connected {
 // OldClients returns the registry of the requests in old protocol versions that the server has received since it started.
 func (s *Server) OldClients() *clients.Registry { return &s.oldClients }
 
-// isIdentified reports whether conn.client is set. All goroutines except the reader must hold mu.
+// isIdentified reports whether conn.client is set. The caller must hold mu, unless it is the goroutine that reads the requests.
 func (c *conn) isIdentified() bool { return c.client.Connections > 0 }
 
 // identify reads the client id from a connection's first request, and from each request in a version that Kafka 4 removed. It

@@ -83,8 +83,8 @@ type conn struct {
 	origin       *origin  // nil if the follower has authorized a single request itself, or if there is no follower
 	relaying     relaying // on a follower
 
-	// reading is held by the reader while it handles a request or ends the connection. Another goroutine that holds it may
-	// ask the broker in the reader's place.
+	// The goroutine that reads the client's requests holds the lock reading while it handles a request or ends the connection.
+	// Any other goroutine may send a request to the broker in its place while holding this lock.
 	reading sync.Mutex
 
 	mu        sync.Mutex
@@ -302,8 +302,8 @@ const (
 	// maxUnsent limits the unsent bytes in a client's socket, to about the default size of a broker's send buffer. Without this
 	// limit, Linux keeps up to 4 MiB for a client that stops reading, and a cgroup counts that memory.
 	maxUnsent = 128 << 10
-	// kernelsLimit restores the kernel's own limit in place of maxUnsent, for writes that have a deadline. More responses then
-	// fit into the socket, so the write need not wait for the client.
+	// kernelsLimit is the value that turns off maxUnsent, so that the kernel's own limit applies. It is used for writes that have
+	// a deadline. More responses then fit into the socket, so the write need not wait for the client.
 	kernelsLimit = 0
 )
 

@@ -17,7 +17,7 @@ import (
 // brokersOnly replaces the Metadata entry of the dispatch table for a request that asks only for the brokers.
 var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}
 
-// maxBrokersOnlyBytes is enough for the fields of a Metadata request without topics.
+// maxBrokersOnlyBytes is an upper bound for the size of the fields of a Metadata request that asks for no topics.
 const maxBrokersOnlyBytes = 16
 
 // isBrokersOnly reports whether a request of n bytes is a Metadata request without topics that brokersOnly must handle.

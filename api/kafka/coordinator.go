@@ -39,8 +39,8 @@ type Coordinator interface {
 	call.Giver
 }
 
-// Transactions handles requests about transactions. It calls the function reply exactly once, from any goroutine. The
-// function does not block.
+// Transactions handles requests about transactions. Each method calls its argument reply exactly once, from any goroutine. The
+// function reply does not block.
 type Transactions interface {
 	// Txn sends a request to the shard of its transactional id.
 	Txn(req txn.Request, reply func(txn.Response, error))
@@ -113,8 +113,9 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	return answers
 }
 
-// lookUpHidden looks up the groups or transactional ids that kcoord's account may not describe, and updates their answers. It
-// uses the client's own connection to the broker. It also looks up those that an earlier lookup has found to be new.
+// lookUpHidden handles the groups or transactional ids that kcoord's account is not allowed to describe. It looks them up on the
+// client's own connection to the broker, and updates their answers. It repeats the lookup even if an earlier one did not find the
+// group or id at the broker.
 func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []call.Question, answers []ownership.Answer) {
 	var hidden []int
 	var ids []string
@@ -160,9 +161,9 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	}
 }
 
-// confirmAbsent checks the groups or transactional ids that the client's broker reports as missing, and returns the results. A
-// deposed coordinator does not know the latest ids. So other brokers first confirm that this broker is the coordinator, and then
-// kcoord asks it again.
+// confirmAbsent double-checks the groups or transactional ids that the client's broker reports as missing, and returns the
+// results. A broker that is no longer the coordinator would not know the newest ones. So kcoord first has other brokers confirm
+// that this broker is the coordinator, and then asks it again.
 func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[string]cluster.Finding) {
 	if len(ids) == 0 {
 		return nil
@@ -235,8 +236,9 @@ func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) 
 	return resp, err
 }
 
-// handlerWithoutOwner decides whether kcoord or the broker handles a request when the owner of its group or transactional id is
-// unknown, even after a lookup on the client's connection. None of these requests can create the group or id.
+// handlerWithoutOwner decides whether kcoord or the broker handles a request whose group or transactional id has no known owner,
+// even after a lookup on the client's connection. It chooses a handler only if the request cannot create the group or
+// transactional id there. Otherwise it returns Nobody.
 func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownership.Owner {
 	key := kmsg.Produce // has no handler
 	if c.handling != nil {
@@ -268,8 +270,9 @@ func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Respons
 	return resp, err
 }
 
-// ListsBroker implements call.Ownership. A follower lists its broker's groups and transactional ids itself. In a quorum of
-// gateways, the leader's own port leaves them out, because clients also ask the brokers' ports and would see them twice.
+// ListsBroker implements call.Ownership. It reports whether a list response includes the broker's groups and transactional ids. A
+// follower adds those of its broker itself. In a quorum of gateways, a gateway's own port leaves them out, because clients also
+// ask the brokers' ports and would see them twice.
 func (c *conn) ListsBroker() bool {
 	hasOwners := c.srv.latestRole().ownerSource() != nil
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)

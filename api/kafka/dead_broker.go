@@ -13,7 +13,7 @@ import (
 // A port that stands for a dead broker refuses connections, as the broker's own port does. Closing them is not enough: franz-go
 // looks for a new coordinator only if it cannot connect to the old one.
 
-// followInterval is how often a port adopts the result of the latest check of its broker.
+// followInterval is how often a port looks at the latest health check of its broker, to decide whether to refuse connections.
 const followInterval = 100 * time.Millisecond
 
 // reachedFor is how long a sidecar trusts a successful attempt to connect. The broker may log each one.
@@ -56,8 +56,9 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 	}
 }
 
-// mayRefuse reports whether a port may refuse connections while its broker is dead. A gateway's own port and a single sidecar
-// stay open, because they are also the coordinator. The exception is a port that the broker may need for itself.
+// mayRefuse reports whether a port may refuse connections while its broker is dead. A gateway's own port stays open, because
+// clients also reach the coordinator there. So does the port of a sidecar without a quorum, unless the sidecar shares the port
+// with its broker. The broker may need that port at its next start.
 func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0
@@ -65,9 +66,9 @@ func (s *Server) mayRefuse(p *port) bool {
 	return s.o.Quorum != nil || p.listener.MayTakePort != nil
 }
 
-// isFollowerWithoutBroker reports whether this sidecar is a follower that cannot reach its broker, so that its port must refuse
-// connections. After a failed refresh, it tries to connect like a client: the broker may be back by now, and kcoord's account may
-// use another listener.
+// isFollowerWithoutBroker reports whether this sidecar is a follower that cannot reach its broker. Its port must then refuse
+// connections. A failed metadata refresh is not enough evidence: the broker may be back by now, and kcoord's account may use
+// another listener than clients do. So the function also tries to connect as a client would.
 func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
 	isFollower := func() bool { return s.o.Quorum.Role().Node == nil }
 	if !isFollower() || !isDialError(s.o.Upstream.Down()) || time.Since(p.reachedAt) < reachedFor {

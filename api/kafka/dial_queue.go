@@ -15,8 +15,8 @@ const (
 	// slowDial is the time after which a dial no longer counts against maxDials. Its broker may be dead, and the next dial may
 	// choose another one. With a much shorter time, maxDials would have no effect on a busy machine.
 	slowDial = time.Second
-	// distantDial replaces slowDial if no answer of the broker has ever taken less than distantDial. Dials to such a distant
-	// broker spend their time in the network, and not in the broker's backlog.
+	// distantDial replaces slowDial for a distant broker, that is, one that has never answered in less than distantDial. Dials to
+	// such a broker spend their time in the network, and not in the broker's backlog.
 	distantDial = 20 * time.Millisecond
 	// maxDialWait keeps the queue from filling up with clients that have given up.
 	maxDialWait = 10 * time.Second
@@ -54,7 +54,7 @@ func (q *dialQueue) enter(stop, closed <-chan struct{}) (leave func(), err error
 	}
 }
 
-// countDial frees a dial's place when leave is called, or when the dial has taken too long.
+// countDial counts a dial against maxDials until leave is called, or until the dial has taken too long.
 func (q *dialQueue) countDial() (leave func()) {
 	limit := slowDial
 	if q.hasSlowAnswer.Load() && !q.hasFastAnswer.Load() {

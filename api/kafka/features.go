@@ -54,8 +54,9 @@ func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 	return true
 }
 
-// addFeatures adds the features of kcoord and of the broker. Clients keep the response with the highest epoch. So the
-// epoch is the sum of kcoord's and the broker's, which grows when either of them changes its features.
+// addFeatures adds the features of kcoord and of the broker to the response. Clients keep the response with the highest features
+// epoch. So the announced epoch is the sum of kcoord's epoch and the broker's, and grows when either of them changes its
+// features.
 func (a *announcement) addFeatures(f *upgrade.Finalized, transactionVersion int16, embedded bool) {
 	resp := &a.resp
 	a.brokerFeatures, a.isEmbedded = map[string]bool{}, embedded

@@ -314,8 +314,9 @@ func coordinatorNode(ids []int32, key string) int32 {
 	return slices.MaxFunc(ids, func(a, b int32) int { return cmp.Compare(weight(a), weight(b)) })
 }
 
-// Unlisted implements call.Conn. Clients ask each broker in Metadata for its groups or transactional ids, and expect each one
-// only from its coordinator. kcoord's own port is not among these brokers, so it lists all of them.
+// Unlisted implements call.Conn. To list groups or transactional ids, a client asks every broker in Metadata, and expects each id
+// only from its coordinator. So a broker's port leaves out the ids that other ports list. kcoord's own port is not one of the
+// brokers in Metadata, so it leaves out nothing.
 func (c *conn) Unlisted() func(key string) bool {
 	switch {
 	case c.port.node < 0:

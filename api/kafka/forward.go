@@ -118,7 +118,8 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 	return err
 }
 
-// BrokerVersions implements call.Broker. It connects to the broker, because a gateway's own port may reach any of them.
+// BrokerVersions implements call.Broker. It first connects to the broker, because a client at a gateway's own port may be
+// forwarded to any broker, and their versions can differ.
 func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 	if c.origin != nil {
 		return c.origin.brokerVersions(key)
@@ -202,7 +203,8 @@ func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	}
 	limit := time.AfterFunc(askTimeout, func() { c.close(errBrokerSlow) })
 	defer limit.Stop()
-	// The client cannot guess this id. So kcoord cannot mistake the response to a client's request for a permission.
+	// Use a random correlation id, which the client cannot guess. Otherwise kcoord could mistake the response to one of the
+	// client's own requests for the result of a check of its rights.
 	h := wire.Header{ClientID: []byte(o.clientID), CorrelationID: rand.Int32()}
 	return c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
 }
@@ -274,7 +276,8 @@ func (c *conn) markAnswered(size, correlationID int32) *slot {
 // directly. Earlier requests for kcoord still get their responses, unless they are parked. See outlivesBroker for the exception.
 func (c *conn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
-		// A failed login is no sign of a restarted broker. Neither is a connection that kcoord has closed itself.
+		// Check whether the broker has restarted. Skip that if the client was not logged in, because a failed login also closes
+		// the connection. Also skip it if kcoord has closed the connection itself.
 		if !c.isStranger() && !errors.Is(err, net.ErrClosed) {
 			c.suspectBroker()
 		}
@@ -294,9 +297,9 @@ func (c *conn) BrokerLost(err error) {
 	c.loseWrites() // do not leave this to conn.finish, which waits for the client to read its responses
 }
 
-// outlivesBroker reports whether the client's connection stays open when its idle connection to the broker ends. A gateway's own
-// port is not tied to one broker, so the next request can go to another broker. But only the client can repeat a SASL login
-// there. So a client with a login must connect again if kcoord needs the broker to check its rights.
+// outlivesBroker reports whether the client's connection stays open when its idle connection to the broker ends. That is possible
+// only at a gateway's own port, where the next request can go to another broker. But kcoord cannot repeat the client's SASL login
+// at that broker. So a client with a login must reconnect if kcoord needs the broker to check the client's rights.
 func (c *conn) outlivesBroker() bool {
 	return c.isAtOwnPort() && (c.session == nil || c.session.IsAuthenticated() && !c.Authorizes())
 }

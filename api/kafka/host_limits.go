@@ -16,8 +16,9 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// hostLimits holds the rights that ACLs withhold from a client at its own address, although the broker may grant them at kcoord's
-// address. The node that the client is connected to checks each request before it handles, forwards or relays it.
+// hostLimits holds the rights that ACLs deny to a client because of its address. The broker sees only kcoord's address, and so
+// may grant them. Therefore the node that the client is connected to checks each request itself, before it handles, forwards or
+// relays it.
 type hostLimits struct {
 	*hostacl.Limits // nil for most clients
 
@@ -75,7 +76,8 @@ func (c *conn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
 	return set.LimitsOf(hostacl.Client{Principal: caller.Principal, Addr: c.nc.RemoteAddr(), Via: c.broker.LocalAddr(), Broker: c.AskBroker(), Versions: c.brokerVersions()})
 }
 
-// checkNames reads a whole request, and leaves it in the buffer.
+// checkNames checks the resources that a request names against the ACLs for the client's host. It reads the whole request, but
+// leaves it in the read buffer.
 func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 	b, err := c.gather(a, &h, n)
 	if err != nil {

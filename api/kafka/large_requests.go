@@ -64,8 +64,8 @@ type largeLogins struct {
 	sizes map[*conn]int // of the largest frame
 }
 
-// add reports whether there is room for a frame of n bytes. To make room, it closes the connection with the largest
-// frame. Otherwise a few attackers could lock out all clients with long tokens.
+// add reports whether there is room for a frame of n bytes. To make room, it closes the connection with the largest frame.
+// Otherwise a few attackers could use up the room, and lock out all clients whose SASL tokens are long.
 func (l *largeLogins) add(c *conn, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

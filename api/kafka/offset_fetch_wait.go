@@ -40,13 +40,15 @@ const (
 	fetchWithEpoch      = 9
 )
 
-// waitingFetch is the OffsetFetch at the start of a connection's read buffer.
+// waitingFetch is an OffsetFetch that kcoord may have to repeat. Its bytes stay at the start of the connection's read buffer
+// meanwhile.
 type waitingFetch struct {
 	*slot
 	headerSize, frameSize int
 }
 
-// handle is a call.Handler. It waits for the response, so that it can repeat the request before later ones take effect.
+// handle is a call.Handler. It blocks until the response is ready, so that it can repeat the OffsetFetch before the connection's
+// later requests take effect.
 func (f waitingFetch) handle(_ *call.Call, _ []byte) error {
 	c, weight, deadline := f.c, f.weight, f.Began.Add(cmp.Or(f.c.srv.o.fetchWait, maxFetchWait))
 	var asked []kmsg.OffsetFetchRequestGroup
@@ -129,7 +131,8 @@ func (f waitingFetch) backOff(deadline time.Time) bool {
 	return false
 }
 
-// discardReply lets the call be completed again. It also removes the response's size from the window.
+// discardReply drops the call's response, so that the call can be completed again. The response then no longer counts against the
+// connection's limit for requests in flight.
 func (f waitingFetch) discardReply(weight int) {
 	c := f.c
 	c.mu.Lock()

@@ -29,7 +29,8 @@ var opaqueAPIs = []call.API{
 	{Key: kmsg.UpdateMetadata, Max: 8, Optional: true},
 	{Key: kmsg.ControlledShutdown, Max: 3, Optional: true},
 
-	// Brokers ask for these versions once for each connection, so they are announced even before the broker has answered.
+	// A broker asks for the versions of the following APIs only once for each connection. So a sidecar announces these APIs even
+	// before it knows which versions its own broker supports.
 	{Key: kmsg.AlterPartition, Max: 3},
 	{Key: kmsg.AllocateProducerIDs, Max: 0},
 	{Key: kmsg.Envelope, Max: 0},
@@ -37,7 +38,8 @@ var opaqueAPIs = []call.API{
 	{Key: unknownKey, Max: -1, Optional: true},
 }
 
-// isOfReplication reports whether followers use an API. A sidecar announces all of the broker's versions of it.
+// isOfReplication reports whether brokers use an API to replicate partitions. For such an API, a sidecar announces all versions
+// that its broker supports.
 func isOfReplication(key kmsg.Key) bool {
 	return key == kmsg.Fetch || key == kmsg.ListOffsets || key == kmsg.OffsetForLeaderEpoch
 }
@@ -99,9 +101,9 @@ func mustUnderstand(a *call.API, version int16, clientID []byte) bool {
 	return !a.IsForwarded()
 }
 
-// mayActAsBroker reports whether the client has CLUSTER_ACTION, which kcoord demands for APIs that it does not know. Such an API
-// might write records or change a group, so kcoord never announces it, and ordinary clients do not use it. A sender with this
-// right gains nothing, because it can already end any transaction.
+// mayActAsBroker reports whether the client has CLUSTER_ACTION. kcoord demands this right for APIs that it does not know, because
+// such an API might write records or change a group. Ordinary clients do not use these APIs, because kcoord never announces them.
+// A client with this right gains no new power through them, because it can already end any transaction.
 func (c *conn) mayActAsBroker() (bool, error) {
 	if !c.Authorizes() {
 		return true, nil

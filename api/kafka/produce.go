@@ -122,15 +122,15 @@ func (c *conn) IsTxnAtBroker(id string) bool {
 	return c.Owners([]call.Question{call.OfTxn(id)})[0].Owner == ownership.Broker
 }
 
-// countRefused counts the error codes of partitions that the broker did not get.
+// countRefused counts the error codes of the partitions that kcoord has refused instead of forwarding them.
 func (k *slot) countRefused(p *proxy.Produce) {
 	for _, code := range p.RefusedCodes() {
 		k.CountError(code)
 	}
 }
 
-// forwards(p) makes a call wait for the broker's response to p. The call reports the end of p to the shard of its
-// transaction when the response arrives, or when the connection to the broker breaks.
+// forwards makes a call wait for the broker's response to the Produce request p. When the response arrives, or the connection to
+// the broker breaks, the call tells the transaction's shard that p is no longer in flight.
 func (k *slot) forwards(p *proxy.Produce) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
@@ -140,8 +140,8 @@ func (k *slot) forwards(p *proxy.Produce) {
 	}
 }
 
-// takeWriteEnded returns a call's writeEnded, or a function that does nothing. Only the first caller gets writeEnded,
-// so that it is called once.
+// takeWriteEnded returns the callback that reports the end of the call's Produce request. Only the first caller gets it, so that
+// it runs once. Later callers get a function that does nothing.
 func (k *slot) takeWriteEnded() func(lost bool) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
@@ -153,8 +153,8 @@ func (k *slot) takeWriteEnded() func(lost bool) {
 	return ended
 }
 
-// hasWrites reports whether the broker has yet to answer a Produce that a transaction's shard or the port's reroute.Gate waits
-// for.
+// hasWrites reports whether a tracked Produce request is still in flight at the broker. A request is tracked if a transaction's
+// shard or the port's reroute.Gate waits for its end.
 func (c *conn) hasWrites() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -114,7 +114,8 @@ func (c *conn) nextFrame() (int, error) {
 // IsFollower reports whether the current request has reached a node of a quorum that does not lead.
 func (c *conn) IsFollower() bool { return c.role.Node == nil }
 
-// produceChecker returns the checker for one Produce. The end of the Produce is reported to the term that allowed it.
+// produceChecker returns the checker for one Produce. In a quorum, the checker is bound to the current term. So the coordinator
+// that has allowed the Produce also gets the report of its end, even if the leader changes meanwhile.
 func (s *Server) produceChecker() *proxy.ProduceChecker {
 	if s.o.Quorum == nil {
 		return s.produce

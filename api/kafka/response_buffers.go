@@ -14,7 +14,7 @@ var (
 	largeOutBuffers sync.Pool
 )
 
-// outBuffer returns an empty buffer. If the response can have any size, large must be true.
+// outBuffer returns an empty buffer for a response. Set large if the size of the response has no limit.
 func outBuffer(large bool) *[]byte {
 	if large {
 		if b, used := largeOutBuffers.Get().(*[]byte); used {

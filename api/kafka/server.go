@@ -39,13 +39,13 @@ type Options struct {
 	Features features.Guard
 	// Quorum replaces Node. It is nil if kcoord runs alone.
 	Quorum Quorum
-	// Layout is nil unless kcoord is a sidecar.
+	// Layout tells a sidecar about the other brokers of its cluster. It is nil unless kcoord is a sidecar.
 	Layout relay.Layout
 	// OffsetsPartitions is the number of partitions of __consumer_offsets.
 	OffsetsPartitions int32
 	// TransactionVersion limits the transaction.version that clients see: 2, or 1 without KIP-890. 0 means 2.
 	TransactionVersion int16
-	// Embedded: the broker is that of package embedded.
+	// Embedded is true if the broker runs inside this process (see package embedded).
 	Embedded bool
 	// OnlyClassicGroups: the setting group.coordinator.rebalance.protocols does not include "consumer".
 	OnlyClassicGroups bool
@@ -264,7 +264,8 @@ func (s *Server) takeSocket(c *conn) error {
 	return nil
 }
 
-// giveSockets undoes takeSocket, and releases the socket to the broker. REQUIRES mu.
+// giveSockets undoes takeSocket. If the connection also has a socket to the broker, giveSockets stops counting that one too.
+// REQUIRES mu.
 func (s *Server) giveSockets(c *conn) {
 	s.m.open.Dec()
 	s.limited--
@@ -293,7 +294,8 @@ func (s *Server) removeConn(c *conn, err error) {
 	s.logClose(c, err)
 }
 
-// sweep closes idle connections, and wakes clients that hang.
+// sweep runs until the server stops, and periodically closes idle connections. It also makes librdkafka clients drop their
+// connection if they may hang after a change of the cluster (see wakeClients).
 func (s *Server) sweep() {
 	defer s.running.Done()
 	defer s.sweeps.Stop()

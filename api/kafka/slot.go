@@ -65,15 +65,16 @@ func (k *slot) setReply(resp group.Response, err error) {
 	c.markReady(k)
 }
 
-// abandon completes a call with an error. The coordinator's reply may still arrive and is ignored, so no other request
-// can use the call. REQUIRES c.mu.
+// abandon completes a call with an error. The coordinator's reply may still arrive, and is then ignored. Because of that late
+// reply, the slot is never reused for another request. REQUIRES c.mu.
 func (k *slot) abandon() {
 	k.abandoned = true
 	k.err = coordinator.ErrNotCoordinator
 	k.c.markReady(k)
 }
 
-// isLarge reports whether the response may be large. In that case, the call takes the whole window (windowBytes).
+// isLarge reports whether the response may be large. Such a call uses up the connection's whole limit for requests in flight
+// (windowBytes).
 func (k *slot) isLarge() bool { return k.weight >= windowBytes }
 
 // response builds the response of a completed call.

@@ -17,8 +17,8 @@ import (
 const (
 	// maxTopicsResponse limits the responses that kcoord searches for changed topics.
 	maxTopicsResponse = 32 << 20
-	// bytesPerElement converts the size of a searched response into array elements of a large request, which need about as much
-	// memory.
+	// bytesPerElement is used to reserve memory before kcoord searches a response for changed topics. The memory budget counts
+	// array elements of requests, and this many bytes of a response need about as much memory as one element.
 	bytesPerElement = 32
 )
 

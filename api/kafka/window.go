@@ -19,9 +19,10 @@ const window = 128
 // counts as windowBytes.
 const windowBytes = 64 << 10
 
-// begin gives a request its place in the order of responses. It waits while the window is full. If kcoord handles the request
-// itself, begin also waits until the broker has answered earlier requests, and only the reader may use the returned call until
-// conn.handled is called.
+// begin gives a request its place in the order of responses. It waits while the connection has too many requests in flight.
+//
+// If kcoord handles the request itself, begin also waits until the broker has answered all earlier requests. In that case, only
+// the goroutine that reads the requests may use the returned call, until conn.handled is called.
 func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*slot, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -50,8 +51,8 @@ func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*
 	return k, nil
 }
 
-// withdraw removes the latest call, because its request does not parse or is incomplete. If the broker has answered it
-// nevertheless, the writer sends the response.
+// withdraw removes the latest call from the calls in flight, because its request is malformed or incomplete. If the broker has
+// answered the request anyway, the client still gets the response.
 func (c *conn) withdraw(k *slot) {
 	if writeEnded := c.removeLatest(k); writeEnded != nil {
 		writeEnded(false) // the broker ignores an incomplete request

@@ -108,7 +108,8 @@ func (c *conn) noteResponse(k *slot) {
 }
 
 // helpWithNewAddress returns the broker's FindCoordinator result, or a replacement that makes the client forget its coordinator's
-// old address. Only a quorum of gateways changes the addresses of brokers.
+// old address. This is needed only in a quorum of gateways, because only there can the address that clients get for a broker
+// change.
 func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
 	gateway := c.port.listener.Gateway
 	if c.srv.o.Quorum == nil || gateway == nil || f.ErrorCode != 0 {
@@ -135,9 +136,9 @@ func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 	return firstAliasID + int32(h.Sum32()%aliasIDs)
 }
 
-// brokerToDial returns the broker behind the client's port, or a negative id for any broker. If the client expects an alias (see
-// aliasID), the result is the broker that the alias stands for. Another broker would answer NOT_COORDINATOR, which costs franz-go
-// up to 5 s of its time for retries.
+// brokerToDial returns the broker behind the client's port, or a negative id for any broker. If the client means to reach a
+// made-up node id (see aliasID), the result is the broker that this id stands for. Any other broker would answer NOT_COORDINATOR,
+// and franz-go would lose up to 5 s of the time that it allows for retries.
 func (c *conn) brokerToDial() int32 {
 	if c.isAtOwnPort() && c.expectedNode >= firstAliasID {
 		for _, broker := range c.srv.o.Upstream.Live() {
@@ -162,8 +163,8 @@ func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	return extra
 }
 
-// checkRefusals returns an error if this node keeps refusing the client's requests, so that the client should try another node. A
-// follower closes only connections to a gateway's own port, because the other ports also carry records.
+// checkRefusals returns an error if this follower keeps refusing the client's requests, so that the client should try another
+// node. While there is a leader, it does so only at the gateway's own port, because the ports for brokers also carry records.
 func (c *conn) checkRefusals() error {
 	if !c.IsFollower() {
 		return nil

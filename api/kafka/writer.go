@@ -31,7 +31,8 @@ func (c *conn) handled(k *slot) {
 	c.stopWriting()
 }
 
-// endHandling reports whether the reader must write the response to k.
+// endHandling notes that the handler of the call k has returned. It reports whether the connection's reader goroutine must write
+// the response itself.
 func (c *conn) endHandling(k *slot) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,9 +69,9 @@ func (c *conn) flushed() {
 	}
 }
 
-// expectsResponse reports whether the first call will get a response. Without a connection to the broker, forwarded and
-// parked calls get none. While the server shuts down, requests that wait for records get none, unless other requests
-// wait behind them. REQUIRES mu.
+// expectsResponse reports whether the oldest pending call will still get a response. If the connection to the broker is lost,
+// forwarded calls get none. Neither do calls that wait for other members, such as JoinGroup. While the server shuts down, a
+// request that waits for records gets no response, unless other requests wait behind it. REQUIRES mu.
 func (c *conn) expectsResponse() bool {
 	if len(c.calls) == 0 {
 		return false

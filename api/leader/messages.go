@@ -70,7 +70,8 @@ type response struct {
 	Passage txn.Passage
 	// IsAtBroker stands for ownership.ErrAtBroker. Failed is set too, for older releases.
 	IsAtBroker bool
-	// These fields answer Features. Only older releases set Failed for that call.
+	// Refusal and HasNoVerdict answer a request with Features. Only leaders of older releases set Failed in response to such a
+	// request.
 	Refusal      string
 	HasNoVerdict bool
 	Conn         uint64    // answers NumberConn

@@ -87,8 +87,8 @@ func (f *follower) respond(id uint64, handle func() response) {
 	f.handling.Go(func() {
 		var resp response
 		if panics.Catch(func() { resp = handle() }) != nil {
-			// End the session instead of reporting a failure. Followers would mistake some failures for the answer of an older
-			// release.
+			// After a panic, end the session instead of sending an error response. Followers would mistake some error responses
+			// for the answer of a leader that runs an older release.
 			f.link.close()
 			return
 		}

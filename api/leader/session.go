@@ -123,8 +123,9 @@ func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	}
 }
 
-// Owners asks the leader who owns some groups or transactional ids. The owner is ownership.Nobody if the leader cannot tell, or
-// does not respond. A leader of an older release that does not track owners refuses the call, and kcoord then owns all ids.
+// Owners asks the leader whether kcoord or the broker owns some groups or transactional ids. The owner is ownership.Nobody if the
+// leader cannot tell, or does not respond. If the leader runs an older release that does not track owners, it refuses the call.
+// Owners then reports kcoord as the owner of all ids.
 func (s *Session) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
 	resp, _ := s.callUntil(ctx.Done(), request{Owners: slices.Clone(questions)})
 	switch {
@@ -155,7 +156,8 @@ func (s *Session) TopicsChangedByName(names []string, deleted bool) {
 	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted, names}}) // after a failure, the leader's next refresh finds the change
 }
 
-// GuardFeatures lets the leader do one step of a change of the cluster's features.
+// GuardFeatures asks the leader to run one step of the guard that checks changes of the cluster's features. The result refusal
+// says why the change is refused, if it is.
 func (s *Session) GuardFeatures(ctx context.Context, c features.Call) (refusal string, err error) {
 	resp, err := s.callUntil(ctx.Done(), request{Features: &c})
 	switch {

@@ -59,7 +59,8 @@ func (a flagAlias) addTo(command *kong.Node) {
 	}
 }
 
-// asArgument returns the argument that a flag with its value stands for in a command.
+// asArgument converts a flag of another tool and its value to the positional argument that kcoord's command takes instead. ok is
+// false if the flag is no such alias.
 func asArgument(command *kong.Node, flag, value string) (argument string, ok bool) {
 	if len(command.Positional) == 0 || findFlag(command, flag) != nil {
 		return "", false

@@ -51,8 +51,8 @@ func parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	return nil, usererror.Errorf("%w (see %s --help)", err, command)
 }
 
-// commandLine holds the words of a command line, sorted by their roles. Unlike kong's parser, its parser goes on after an unknown
-// flag.
+// commandLine holds the words of a command line, split into the command, its flags and its arguments. Unlike kong, the code that
+// splits them continues after an unknown flag.
 type commandLine struct {
 	command   *kong.Node
 	path      []string // the words that name the command
@@ -101,7 +101,8 @@ func (l commandLine) lacksCommand() bool {
 	return len(l.command.Children) > 0 && l.command.DefaultCmd == nil
 }
 
-// withAliasesAsArguments returns the command line with arguments in place of flags such as --group, if it has any.
+// withAliasesAsArguments rewrites flags such as --group as positional arguments, and returns the new command line. The result ok
+// is false if there are no such flags.
 func (l commandLine) withAliasesAsArguments() (words []string, ok bool) {
 	joinsPatterns := l.groupFlags() != nil && takesGroupsAsPattern(l.command)
 	var flags, first, patterns []string
@@ -135,8 +136,9 @@ func (l commandLine) groupFlags() (ids []string) {
 	return ids
 }
 
-// checkOneGroup fails if offsets undo or offsets restore has got several --group flags. It does not turn them into patterns,
-// because an undo with patterns reverses one command, and not the latest change of each group.
+// checkOneGroup fails if `offsets undo` or `offsets restore` has several --group flags. It does not convert the flags to a
+// pattern, because that would change the meaning. An undo with a pattern reverses one command, and not the latest change of each
+// group.
 func (l commandLine) checkOneGroup() error {
 	ids := l.groupFlags()
 	if len(ids) < 2 || l.command.Path() != "offsets undo" && l.command.Path() != "offsets restore" {
@@ -181,7 +183,8 @@ func (l commandLine) checkDescribeParts() error {
 	return nil
 }
 
-// checkFamily fails if an unknown command resembles commands of other families. kong suggests those of the same family.
+// checkFamily returns an error with a suggestion if an unknown command resembles a command under another parent command. kong
+// itself suggests only commands under the same parent.
 func (l commandLine) checkFamily(app *kong.Node) error {
 	if !l.lacksCommand() {
 		return nil

@@ -11,8 +11,8 @@ import (
 // description begins kcoord --help and README.md.
 const description = "kcoord is a group and transaction coordinator for Apache Kafka that runs apart from the broker."
 
-// helpSection is a list of commands in the help. A family such as "txns" stands for its commands that no earlier section
-// names.
+// helpSection is a list of commands in the help. An entry may be a parent command such as "txns". It then stands for all its
+// subcommands, except those that an earlier section lists.
 type helpSection struct {
 	title    string
 	commands []string
@@ -46,7 +46,8 @@ var allSections = []helpSection{
 	{"Rarely needed:", rareCommands},
 }
 
-// rareCommands appear only in kcoord help --all, and in the help of a family that has no other commands.
+// rareCommands are left out of the normal help. They appear in kcoord help --all, and in the help of a parent command that has no
+// other subcommands.
 var rareCommands = []string{"log dump", "log verify", "record decode", "storage random-uuid"}
 
 func isRare(command *kong.Node) bool { return slices.Contains(rareCommands, command.Path()) }

@@ -127,8 +127,8 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *
 	})
 }
 
-// checkNoNewNames checks again for --back that kcoord owns no groups or transactional ids. Running nodes that have not reloaded
-// their settings may have taken new ones.
+// checkNoNewNames repeats the check that kcoord owns no groups or transactional ids, if the flag --back is set. Since the first
+// check, a node that has not reloaded its settings may have taken over new ones.
 func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.AdminFlags) error {
 	if !p.Back {
 		return nil
@@ -141,8 +141,8 @@ func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.Adm
 	})
 }
 
-// checkOwnsNothing fails if kcoord still coordinates groups or transactional ids. A data broker would take them over with an
-// older copy of the offsets, or without kcoord's transactions.
+// checkOwnsNothing fails if kcoord still coordinates groups or transactional ids. Otherwise a broker without a sidecar would
+// become their coordinator. That broker would have only an older copy of the offsets, and none of kcoord's transactions.
 func checkOwnsNothing(ctx context.Context, api cli.API) (warnings []string, err error) {
 	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true})
 	if err != nil {

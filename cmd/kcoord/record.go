@@ -76,7 +76,7 @@ func decodeLines(in io.Reader, out io.Writer) error {
 	}
 }
 
-// reportUndecoded fails if no line was a record. Damaged records among others only cause a warning.
+// reportUndecoded returns an error if all lines failed to decode. If only some failed, it prints a warning.
 func reportUndecoded(failed, total int) error {
 	if failed == 0 {
 		return nil

@@ -58,7 +58,8 @@ func (l *recordListCommand) Run(ctx context.Context) error {
 	})
 }
 
-// printRecords limits the wait for each response. The whole call has no limit, because stdout may be slow.
+// printRecords prints the records that the server streams. The wait for each response has a timeout. The whole call has none,
+// because stdout may be slow.
 func printRecords(ctx context.Context, api cli.API, req *adminpb.ListRecordsRequest) (printed int, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -16,7 +16,7 @@ func init() {
 	version = chooseVersion(version, info)
 }
 
-// developmentVersion is the version of each commit without a tag.
+// developmentVersion is the version that a build reports if its commit has no tag.
 const developmentVersion = "0.8.0-dev"
 
 // pseudoVersion matches the version that Go gives to a commit without a tag. Its first group is the commit.

@@ -117,8 +117,8 @@ func refuseJoin(r Join, code int16) *kmsg.JoinGroupResponse {
 	return classic.JoinError(code, r.MemberID)
 }
 
-// addressee returns the members to which a classic member's request goes. For a group without members in memory, this
-// is the nil classic group.
+// addressee returns the members that handle a request of the classic protocol. If the group has no members in memory, it returns
+// a classicMembers whose group is nil.
 func (m *Machine) addressee(e *entry) members {
 	if e.members == nil {
 		return &classicMembers{step: &m.step}
@@ -146,7 +146,7 @@ func (m *Machine) leave(e *entry, r Leave, _ *output) *kmsg.LeaveGroupResponse {
 
 func refuseLeave(_ Leave, code int16) *kmsg.LeaveGroupResponse { return classic.LeaveError(code) }
 
-// fireClassic fires the first timer of the classic groups, unless its event was postponed.
+// fireClassic fires the earliest timer of the classic groups. It fires nothing if that timer's deadline has been postponed.
 func (m *Machine) fireClassic(out *output) {
 	t := m.timers.Due(m.now)
 	if t == nil {

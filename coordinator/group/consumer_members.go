@@ -123,7 +123,7 @@ func (m *Machine) assigned(e *entry, r Assigned, _ *output) Done {
 	return Done{}
 }
 
-// ignore is the refusal for a request whose response has no error code.
+// ignore builds the response to a refused request whose response type has no error code. It drops the code.
 func ignore[Req any](Req, int16) Done { return Done{} }
 
 func (m *Machine) consumerDescribe(e *entry, r ConsumerDescribe, _ *output) *kmsg.ConsumerGroupDescribeResponseGroup {

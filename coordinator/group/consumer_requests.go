@@ -30,8 +30,8 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 // must not block. It returns nil while the topics are not known.
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
-// ShareSilence sets the function that reports whether all brokers have stopped answering. While it returns true, consumers get no
-// offsets, as in a group whose offsets are held (see package membercheck).
+// ShareSilence sets the function that reports whether all brokers have stopped answering. While it returns true, the machine
+// withholds the committed offsets from consumers. It does the same for a group that package membercheck holds.
 func (m *Machine) ShareSilence(isSilent func() bool) {
 	m.consumers.OffsetsWait = func(id string) bool { return isSilent() || m.heldBy(m.dir.Find(id)) != nil }
 }

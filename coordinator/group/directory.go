@@ -134,8 +134,8 @@ func (m *Machine) measure(e *entry, g *state.Group, kind state.Kind) {
 
 // resize updates the memory size of an entry and its group.
 func (m *Machine) resize(e *entry, g *state.Group) {
-	// Sizes in bytes. Only memory that an eviction frees counts: the empty classic or consumer group does, but the entry of a
-	// stored group does not.
+	// These are sizes in bytes. They count only the memory that an eviction frees. So they include an empty classic or consumer
+	// group, but not the entry of a stored group, which stays in memory.
 	const inMemory, unstored, emptyGroup = 160, 160, 370
 	size := inMemory + len(e.id) + e.own.Size() + e.refusals.Size()
 	if g != nil {

@@ -10,8 +10,8 @@ import (
 const moveGrace = time.Minute
 
 // checkPatience is how long the machine waits for a Check before it sends the Check again, in case the group could not be loaded.
-// A repetition that comes too early loads a group that the first Check has deleted. That load is slow, because it must first copy
-// all recent records of the shard's log to the key table.
+// The wait must not be too short, or the second Check would try to load a group that the first one has deleted. Such a load is
+// slow, because it must first copy all recent records of the shard's log to the key table.
 const checkPatience = 30 * time.Second
 
 // Check is a request to delete the expired offsets of a group, and the group if it has expired. The response is a
@@ -100,8 +100,8 @@ func (m *Machine) expireGroup(e *entry, out *output) {
 	}
 }
 
-// checkFirst is part of a retention check. It checks the group whose check has been due for the longest time. Between
-// two retention checks nothing expires, as in Kafka.
+// checkFirst checks the group whose retention check is the most overdue. It runs only as part of the periodic retention check, so
+// nothing expires between two of those, as in Kafka.
 func (m *Machine) checkFirst(out *output) {
 	e := m.expiry.First().Of
 	if e.InMemory {

@@ -10,12 +10,12 @@ import (
 // This file checks that transactional commits name a current member, for the guarded groups: groups that the broker coordinates,
 // but whose commits kcoord still checks. Package ownership says which groups are guarded.
 
-// GuardedCommit checks a transactional commit that names no current member, before kcoord forwards the commit to the broker. The
-// response is a TxnCommitted.
+// GuardedCommit is a request to check a transactional commit for a group that the broker coordinates. kcoord sends it before it
+// forwards a commit that names no current member. The response is a TxnCommitted.
 type GuardedCommit struct {
 	TxnCommit
-	// Committed holds the group's offsets at the broker. If it is nil, the machine reports a denial, but does not store it. The
-	// caller then fetches the offsets, and asks again.
+	// Committed holds the group's offsets at the broker. If it is nil and the machine denies the commit, the machine reports the
+	// denial without storing it. The caller then fetches the offsets, and asks again.
 	Committed map[entity.TopicPartition]int64
 }
 
@@ -68,8 +68,8 @@ func (m *Machine) followGuarded(e *entry, r membercheck.Follow, out *output) Don
 	return Done{}
 }
 
-// noteGuardedPassage records a transactional commit that the broker has accepted for a guarded group. It does not wait for the
-// end of the transaction, because kcoord may never see that.
+// noteGuardedPassage records a transactional commit that the broker has accepted for a guarded group (a group of the broker whose
+// commits kcoord checks). It does not wait for the end of the transaction, because kcoord may never see that end.
 func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage, out *output) {
 	if p.By.TransactionalID == "" {
 		return

@@ -29,8 +29,8 @@ func (m *Machine) ShareShortage(isShort, isBlocked func() bool) {
 	m.isShort, m.isBlocked = isShort, isBlocked
 }
 
-// remember adds the events of a step to its records. It runs after the handler, and before the records are applied. req
-// is nil for the timers of members.
+// remember adds history records for the events of a step to the step's output. It runs after the handler, and before the records
+// are applied. req is nil if a member's timer has caused the step.
 func (m *Machine) remember(e *entry, req Request, out *output) {
 	if !m.cfg.History {
 		return
@@ -107,7 +107,8 @@ func rebalanced(r Rebalance) history.Event {
 	return ev
 }
 
-// writeEvent completes an event, and adds its record to the step. The argument add is a method of the journal.
+// writeEvent fills in the time and the topic ids of an event, and adds its record to the step's output. The argument add turns
+// the event into a record, and is a method of history.Journal.
 func (m *Machine) writeEvent(id string, ev history.Event, add func(entity.Name, history.Event) (history.Record, history.Written), out *output) {
 	if state.TooLong(id) {
 		return
@@ -147,9 +148,9 @@ func (m *Machine) markUnsampled(e *entry) {
 	}
 }
 
-// resample schedules a history sample of a group's offsets if the group is loaded for the first time and has committed recently.
-// The shard's previous machine may have ended before it sampled the last commits. No group is missed, because the first retention
-// check loads all groups.
+// resample schedules a sample of a group's offsets for the history, if the group is loaded for the first time and has committed
+// recently. Its last commits may be missing in the history, because the shard may have closed before it sampled them. Every group
+// is loaded sooner or later, because the first retention check loads all groups.
 func (m *Machine) resample(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && !e.wasLoaded && m.cfg.History {
 		recently := m.now.Add(-time.Hour)

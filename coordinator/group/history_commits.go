@@ -20,7 +20,7 @@ type Sender struct {
 	committer  history.Committer
 }
 
-// NewSender returns the sender with the given number of its connection.
+// NewSender returns the Sender for a client. The argument connection is the number of the client's connection.
 func NewSender(by history.Actor, connection uint64) *Sender {
 	return &Sender{by, connection &^ history.HasFetched, history.NewCommitter(&by, connection)}
 }
@@ -30,7 +30,8 @@ func (s *Sender) IsTool() bool { return s.HasToolID() }
 
 var unknownSender = NewSender(history.Actor{}, 0)
 
-// splitSender turns a CommitBy into a Commit, so that the rest of the machine knows only one of them.
+// splitSender splits a CommitBy into its Commit and its Sender, so that the rest of the machine only has to handle Commit. It
+// returns any other request unchanged.
 func splitSender(req Request) (Request, *Sender) {
 	if r, is := req.(*CommitBy); is {
 		return r.Commit, r.Sender
@@ -84,7 +85,8 @@ func committedOffset(g *state.Group, r *state.Record) state.Offset {
 	return state.Offset{Offset: history.None}
 }
 
-// rememberCommit writes an event for an unusual commit.
+// rememberCommit writes a history event if a commit is unusual, for example because it moves an offset back or seems to come from
+// a tool. Ordinary commits get no event.
 func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	c := history.Commit{By: m.sender.committer}
 	if r.Generation >= 0 {
@@ -192,8 +194,8 @@ func (m *Machine) successor(r TxnCommit) history.Actor {
 	return history.Actor{}
 }
 
-// followTxnCommit is like follow, for a transactional commit. Only the pending offsets get the updated habits, so an aborted
-// transaction does not change the habits of the committed offsets.
+// followTxnCommit is like follow, for a transactional commit. It stores the updated history.Habit only in the pending offsets. So
+// if the transaction aborts, the committed offsets keep their previous Habit.
 func (m *Machine) followTxnCommit(e *entry, r TxnCommit, recs []state.Record) {
 	if !m.cfg.History {
 		return
@@ -205,7 +207,8 @@ func (m *Machine) followTxnCommit(e *entry, r TxnCommit, recs []state.Record) {
 	m.follow(e, c, recs)
 }
 
-// rememberMarker writes an event for each group in which a transaction commits unusual offsets.
+// rememberMarker writes history events when a transaction commits. A group gets an event if the transaction moves one of its
+// offsets back, or if history.Habit.IsUnusual is true for one of the new offsets.
 func (m *Machine) rememberMarker(r Marker, out *output) {
 	defer delete(m.txnSenders, r.Producer)
 	if !m.cfg.History || !r.Commit {

@@ -38,15 +38,16 @@ func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) b
 		isKnown = isKnown || isMoved && last.Habit.IsOf(by)
 		predatesStart = predatesStart && isOld
 	}
-	// kcoord forgets the senders of commits when it restarts. So a tool that commits right after a restart is mistaken for the
-	// consumer, unless it advances an offset far. This exception ends with a rebalance, because a new member may have skipped
-	// deleted records.
+	// kcoord forgets who sent the earlier commits when it restarts. So it assumes that a commit right after a restart comes from
+	// the group's consumer. A tool's commit is then noticed only if it advances an offset far. kcoord drops this assumption after
+	// a rebalance, because a new member may have skipped deleted records.
 	followsStart := predatesStart && !e.hasRebalanced && !previous.IsZero() && m.now.Sub(previous).Abs() <= history.MaxStartPause
 	return isKnown || followsStart || !c.HadMembers && m.followReconnect(g, e.committer, by, recs)
 }
 
-// presumeSender records the sender of an ordinary commit as the usual committer of those partitions whose stored offsets are from
-// before the shard opened.
+// presumeSender records the sender of a commit as the last committer of its partitions. It does so only where the previous offset
+// was stored before the shard opened, because kcoord does not know who committed that offset. Call it only for a commit that
+// looks like a consumer's normal progress.
 func (m *Machine) presumeSender(g *state.Group, by history.Committer, recs []state.Record) {
 	for i := range recs {
 		if committedOffset(g, &recs[i]).At < m.openedAt {
@@ -55,8 +56,8 @@ func (m *Machine) presumeSender(g *state.Group, by history.Committer, recs []sta
 	}
 }
 
-// goesOn reports whether the change from offset last to offset next looks like a consumer's progress. wasLeftOut means that a
-// commit after last has omitted this partition.
+// goesOn reports whether the change of a partition's offset from last to next looks like a consumer's progress. wasLeftOut means
+// that the group has made another commit in between, which did not include this partition.
 func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) bool {
 	dropsEpoch := last.LeaderEpoch >= 0 && next.LeaderEpoch < 0
 	dropsMetadata := last.Metadata != "" && next.Metadata == ""
@@ -77,9 +78,11 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 	return !history.IsJump(step, usual)
 }
 
-// followReconnect reports whether the committer by is the committer earlier on a new connection. If so, it transfers the group's
-// habits to the new committer. kcoord can identify a consumer that is not a group member only by its connection. Each condition
-// below prevents some admin tool from being mistaken for that consumer.
+// followReconnect reports whether the committers earlier and by are the same consumer, which has reconnected. If so, it transfers
+// the group's commit habits (history.Habit) to the new connection.
+//
+// This is a guess, because kcoord can identify a consumer that is not a group member only by its connection. Each condition below
+// prevents some admin tool from being mistaken for that consumer.
 func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer, recs []state.Record) bool {
 	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // a tool may reset one partition after the other
 		return false

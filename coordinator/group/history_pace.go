@@ -59,8 +59,8 @@ func (m *Machine) applySamples(rec *state.Record) {
 	}
 }
 
-// saveHabits stores a summary of how a group usually commits, which restoreHabits reads after an eviction. Otherwise each
-// eviction would cause a history event.
+// saveHabits keeps a summary of how a group usually commits before the group is evicted. restoreHabits reads it when the group is
+// loaded again. Without it, the next commit would look unusual, and get an event in the history.
 func (m *Machine) saveHabits(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && m.cfg.History {
 		e.habit = history.SharedHabit(g.Habits)

@@ -101,8 +101,8 @@ func (m *Machine) heldBy(e *entry) *membercheck.Record {
 	return nil
 }
 
-// fetchUnlessHeld is like fetch, but tells consumers to retry while refused commits hold the group's offsets. Consumers always
-// name their partitions, so a request for all offsets is still answered.
+// fetchUnlessHeld is like fetch, but tells consumers to retry while kcoord withholds the group's offsets after refused commits.
+// It still answers a request for all offsets, which cannot come from a consumer, because consumers always name their partitions.
 func (m *Machine) fetchUnlessHeld(e *entry, r Fetch, out *output) *kmsg.OffsetFetchResponseGroup {
 	if isConsumer := len(r.Topics) > 0 && r.Memory != nil; isConsumer && m.heldBy(e) != nil {
 		return refuseFetch(r, coordinatorLoadInProgress)
@@ -208,8 +208,8 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		m.noteStale(e, r, code)
 		return
 	}
-	// If the broker coordinates the transaction, kcoord refuses each of its commits until the group has moved to the broker too.
-	// After earlier refusals, that move waits until an operator runs "kcoord groups cure".
+	// If the broker coordinates the transaction, kcoord refuses its offset commits until the group has moved to the broker too.
+	// If the group already has a record of refused commits, that move waits until an operator runs "kcoord groups cure".
 	awaitsCure := r.ProducerID < 0 && !e.isGuarded() && legacy != LegacyNot && e.hasRefused() && m.isInForce(e.readRefused())
 	if code == none && !awaitsCure {
 		return
@@ -266,7 +266,8 @@ func (m *Machine) noteAccepted(e *entry, recs []state.Record) {
 	}
 }
 
-// notePassage tells the member check about the transactional commits that kcoord has forwarded to a group of the broker.
+// notePassage updates Machine.checked for a group that the broker owns. It records whether the transactional commits that kcoord
+// has forwarded to that group named a member.
 func (m *Machine) notePassage(e *entry) {
 	switch seen := e.own.TxnCommits(); {
 	case !seen.WithoutMember.IsZero():
@@ -310,8 +311,8 @@ func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *
 	m.rememberPassed(e, passed, recs, withMember(m.sender.Actor, r.MemberID, r.Generation), out)
 }
 
-// noteMarker adds the offsets of a committed transaction to the groups' records of refused commits. It is called for each marker,
-// before the pending offsets take effect.
+// noteMarker is called for each marker, before the pending offsets take effect. If the marker commits offsets to a group that has
+// a record of refused commits, noteMarker adds those offsets to that record.
 func (m *Machine) noteMarker(r Marker, out *output) {
 	if !r.Commit {
 		return
@@ -332,8 +333,9 @@ type offsetKey struct {
 	entity.TopicPartition
 }
 
-// rememberPassed writes a history event for the partitions in which a commit has gone beyond the offset from before a refused
-// commit. The commit's ordinary event then omits these partitions.
+// rememberPassed writes a history event for a commit that may have skipped the records of an earlier, refused commit. The event
+// lists the partitions in passed, whose offsets are now beyond those from before the refusal. The commit's ordinary event then
+// omits these partitions.
 func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs []state.Record, by history.Actor, out *output) {
 	if len(passed) == 0 || !m.cfg.History {
 		return
@@ -374,8 +376,8 @@ type EndRefusals struct {
 	Group    string
 	Refusals int64
 	By       history.Actor
-	// IsUnmoved is true if the command changes no offset, which is the usual case. EndRefusals then writes a history event,
-	// because no change of offsets has caused one.
+	// IsUnmoved is true if the command changes no offset, which is the usual case. The history would then not show the command,
+	// so EndRefusals writes an event itself.
 	IsUnmoved bool
 }
 

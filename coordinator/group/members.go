@@ -54,8 +54,8 @@ type members interface {
 	MemberBytes() int // memory that counts against Config.MaxMemberBytes
 }
 
-// revive makes the soft state match the hard state. It creates the members of a group that was loaded, and closes a
-// group that is in quarantine or whose records are of another kind.
+// revive brings a group's members in memory in line with its stored records. If the group was just loaded, revive creates the
+// members. It drops the members if the group is in quarantine, or if its records now belong to another kind of group.
 func (m *Machine) revive(e *entry) {
 	if e.members != nil && (e.quarantined || e.members.Kind() != e.kind) {
 		m.close(e)
@@ -133,7 +133,8 @@ func (m *Machine) deleteMembers(e *entry, out *output) {
 	m.close(e)
 }
 
-// writeTombstones deletes the records of a group except its offsets. A group that only has offsets needs none.
+// writeTombstones writes a tombstone for each record of a group except its offsets. It writes nothing for a group that has only
+// offsets.
 func (m *Machine) writeTombstones(e *entry, out *output) {
 	g := m.hard.Group(e.id)
 	if g == nil {

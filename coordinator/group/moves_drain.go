@@ -30,8 +30,8 @@ type Drained struct {
 // Entity implements Request.
 func (r Drain) Entity() (string, bool) { return r.Group, true }
 
-// cooperative is the protocol whose members accept an empty assignment from kcoord, in place of one from their leader. The
-// assignors of Streams and Connect do not, because they expect their own data in the assignment.
+// cooperative is the assignor whose members accept an empty assignment that kcoord has built in place of the group's leader.
+// Members of Streams and Connect do not accept one, because they expect their own data in the assignment.
 const cooperative = "cooperative-sticky"
 
 // isDraining reports whether the group is moving back to the broker, and the move is in the phase that removes the members.
@@ -162,8 +162,8 @@ func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *C
 	return reply
 }
 
-// drain handles a Drain request. While the group is being drained, it also tells members with parked requests to join again, and
-// removes absent static members. Neither would send a request by themselves.
+// drain handles a Drain request. If the group is being drained, it also tells the members with parked requests to join again, and
+// removes the absent static members. Neither of these two kinds of members would send another request by itself.
 func (m *Machine) drain(e *entry, _ Drain, _ *output) Drained {
 	switch {
 	case !e.isDraining():

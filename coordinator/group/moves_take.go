@@ -109,7 +109,8 @@ func (m *Machine) classicObstacle(written *state.Classic) string {
 	return ""
 }
 
-// sizeObstacle returns why the group's next rebalance would exceed the limit for a batch, or "".
+// sizeObstacle checks that each record that the group writes in its next rebalance would fit into a record batch. It returns the
+// reason if one is too large, and otherwise "".
 func (m *Machine) sizeObstacle(records *state.Group) string {
 	largest := 0
 	measure := func(r state.Record) {
@@ -146,7 +147,8 @@ func (m *Machine) checkSession(member string, timeout time.Duration) string {
 	return ""
 }
 
-// wouldExpire reports whether the broker has kept an offset for longer than kcoord would.
+// wouldExpire reports whether a group that kcoord takes over from the broker has an offset that kcoord would already have
+// expired.
 func (m *Machine) wouldExpire(g members, records *state.Group) (would bool) {
 	records.EachOffset(func(topic string, _ int32, o state.Offset) {
 		start, paused := g.RetentionStart(o.Committed)

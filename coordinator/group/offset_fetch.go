@@ -29,8 +29,8 @@ func (m *FetchMemory) begin(group string, topics, parts int) *kmsg.OffsetFetchRe
 	return &m.group
 }
 
-// Reset clears the response, so that the memory can be used again. It frees memory with space for more than the given
-// number of partitions.
+// Reset clears the response, so that its memory can be used again. If the memory has room for more than parts partitions, Reset
+// frees it instead.
 func (m *FetchMemory) Reset(parts int) {
 	if cap(m.parts) > parts || cap(m.topics) > parts {
 		*m = FetchMemory{}
@@ -153,7 +153,8 @@ type Copied struct {
 	Offsets   []OffsetChange // sorted; New is the offset
 	Record    []byte         // nil: none
 	Committed time.Time      // of the latest offset
-	// HeldBy is the record of the group's refused commits if they keep its consumers from fetching offsets. Otherwise it is nil.
+	// HeldBy is set if kcoord withholds the group's offsets from consumers because it has refused some of the group's commits. It
+	// describes these refusals.
 	HeldBy *membercheck.Record
 
 	Exists        bool // the group has members, offsets or other records of Kafka's
@@ -176,9 +177,10 @@ const (
 	wentBack // an offset was reset or deleted, so an older copy would skip records
 )
 
-// ReportChanges sets a function that the machine calls when a group's committed offsets or its type change. After each Copy, the
-// machine reports only the first change, and the first reset or deletion, for which isUrgent is true. The function is called
-// during the step, so the change may not be durable yet. It must not block.
+// ReportChanges sets a function that the machine calls when a group's committed offsets or its type change. Between two Copy
+// requests for a group, the machine calls it at most twice: for the first change, and for the first reset or deletion of offsets.
+// The argument isUrgent is true for a reset or deletion. The function is called during the step, so the change may not be durable
+// yet. It must not block.
 func (m *Machine) ReportChanges(changed func(id string, isUrgent bool)) { m.changed = changed }
 
 // report passes a change of a group to the function that ReportChanges has set. It skips the changes that come from loading the

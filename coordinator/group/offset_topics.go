@@ -9,8 +9,10 @@ import (
 )
 
 // TopicsInDoubt returns the topics of a request that may have been deleted and created again since the group committed its
-// offsets. For a Fetch, these are the topics whose offsets it would return, and the topics whose offsets were set aside as
-// deleted. For a commit, they are the topics in which it does not continue from the committed offset. The group must be loaded.
+// offsets. The group must be loaded.
+//
+// For a Fetch, these are the topics whose offsets the response would contain, and the topics whose offsets are hidden because
+// they seemed deleted. For a commit, these are the topics in which a new offset does not continue from the committed one.
 func (m *Machine) TopicsInDoubt(req Request) (names []string) {
 	id, _ := req.Entity()
 	g := m.hard.Group(id)

@@ -50,7 +50,8 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 	return done
 }
 
-// rememberDowngrade writes an event if a consumer group that is being deleted has members.
+// rememberDowngrade is called when a forced downgrade deletes a consumer group. If the group has members, it records their
+// removal in the group's history.
 func (m *Machine) rememberDowngrade(e *entry, out *output) {
 	if !m.cfg.History || e.consumer() == nil || e.members.Empty() {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Residents returns the ids of the groups that are in memory, and of the other groups. They are not sorted.
+// Residents returns two unsorted lists of group ids: the groups that are in memory, and those that are only on disk.
 func (m *Machine) Residents() (resident, stored []string) {
 	for e := range m.dir.Unsorted() {
 		switch {

@@ -47,8 +47,8 @@ func (m *Machine) setAside(e *entry, t setaside.Topic, partitions []int32, out *
 	e.writeSetAside(t, rec.Encode(), out)
 }
 
-// isHidden reports whether a topic seems deleted, and the group has set its offsets aside. Clients must then not see the topic's
-// offsets that still exist because of a transaction.
+// isHidden reports whether a topic seems deleted, and the group has set its offsets aside. A transaction can keep some of the
+// topic's offsets in the group meanwhile. Clients must not see those offsets.
 func (m *Machine) isHidden(e *entry, topic string) bool {
 	if !e.own.HasRecordWith(setaside.LabelPrefix) {
 		return false
@@ -113,7 +113,8 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setaside.Result {
 	for _, t := range e.setAsideTopics() {
 		rec := e.readSetAside(t)
-		// Add one interval, because the last member may have stayed until just before the check that followed rec.Since.
+		// The last member may have stayed until just before the first expiry check after rec.Since. So add the interval between
+		// two checks.
 		expires := time.UnixMilli(rec.Since).Add(setaside.ExpiryInterval).Add(m.cfg.Retention).UnixMilli()
 		for _, o := range rec.Offsets {
 			expires = max(expires, o.Expires)

@@ -49,8 +49,8 @@ type OffsetsSet struct {
 	State   string
 	Members []kmsg.DescribeGroupsResponseGroupMember
 	Read    []string // topics whose offsets would be deleted although members read them
-	// Differing lists the changes whose partition has another offset than expected. In this list, the field Expected
-	// contains the current offset. A dry run also lists them if Code is NON_EMPTY_GROUP.
+	// Differing lists the changes for which the partition's current offset is not the expected one. In this list, the field
+	// Expected holds the current offset. A dry run fills the list even if Code is NON_EMPTY_GROUP.
 	Differing []OffsetChange
 	At        time.Time // of the step; zero after a dry run or a refusal
 }
@@ -129,7 +129,7 @@ func onlyUnread(g members, changes []OffsetChange) bool {
 	})
 }
 
-// readTopics returns the topics whose offsets would be deleted although members are known to read them.
+// readTopics returns the topics in which the changes delete an offset, although a member is known to subscribe to the topic.
 func readTopics(g members, changes []OffsetChange) []string {
 	var read []string
 	for _, c := range changes {

@@ -127,8 +127,8 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	return resp
 }
 
-// joinedMemberID matches the ids that JoinGroup gives out. Other ids may never have been in the group: with group.protocol=consumer,
-// librdkafka sends an id of its own also after assign().
+// joinedMemberID matches the member ids that JoinGroup gives out. A client with any other id may never have been a member: with
+// group.protocol=consumer, librdkafka generates its own id, and sends it even if the application only calls assign().
 var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // mayTxnCommit fences stale transactional commits. A commit passes if it names a current member, with a valid generation or

@@ -177,8 +177,9 @@ type Admitter[Req any] interface {
 	// Admit returns nil if Handle may decide on a request, and otherwise an error of ownership.State.Admit. The entity is
 	// in memory. Admit changes only soft state.
 	Admit(now time.Time, req Req) error
-	// Owns reports whether the machine has members or Kafka's records of an entity, and the entity is not moving to another
-	// owner. The entity need not be in memory. If the result is false, loading the entity reads only kcoord's private records.
+	// Owns reports whether the machine currently coordinates an entity. That requires that the entity has members or records in
+	// Kafka's format, and is not moving to another owner. The entity need not be in memory. If the result is false, loading the
+	// entity reads only kcoord's private records.
 	Owns(entity string) bool
 }
 

@@ -27,7 +27,8 @@ type Rewritten struct {
 	Deleted int // the tombstones among them
 }
 
-// Entity is a method that the requests of all machines have.
+// Entity returns the group or transactional id whose records are replaced. The second result is false for records that belong to
+// neither.
 func (r Rewrite) Entity() (id string, one bool) { return r.ID, !r.Orphans }
 
 // Count counts one written record.
@@ -38,8 +39,9 @@ func (r *Rewritten) Count(tombstone bool) {
 	}
 }
 
-// RewriteOrphans handles a Rewrite of records that belong to no entity. No other request writes such records, so it never has to
-// skip one as obsolete. The function exactly returns a record with the given bytes.
+// RewriteOrphans handles a Rewrite of records that belong to no group or transactional id. No other request writes such records,
+// so none of them can be obsolete. The argument exactly is a function that builds a record from the given bytes, without changing
+// them.
 func RewriteOrphans[Rec, Resp, Eff any](r Rewrite, exactly func(key, value []byte) Rec, out *Output[Rec, Resp, Eff]) (done Rewritten) {
 	for _, replacement := range r.Records {
 		out.Record(exactly(replacement.Key, replacement.Value))

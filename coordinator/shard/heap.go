@@ -27,9 +27,9 @@ type heapWatch struct {
 	cycle atomic.Uint64 // the latest one that room has reported
 }
 
-// room returns how many bytes idle entities may take. isNew is true at most once for each cycle of the garbage collector. The
-// live heap should stay below two thirds of Go's memory limit. Closer to the limit, the collector runs all the time, and then
-// lets the heap exceed the limit.
+// room returns how many bytes of memory the idle groups and transactional ids may take. isNew is true at most once for each cycle
+// of the garbage collector. The result keeps the live heap below two thirds of Go's memory limit. Closer to the limit, the
+// collector runs all the time, and then lets the heap exceed the limit.
 func (w *heapWatch) room(growth, idle int64) (bytes int64, isNew bool) {
 	if grown := w.grown.Add(growth); grown/heapStep == (grown-growth)/heapStep {
 		return 0, false

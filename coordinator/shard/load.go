@@ -178,9 +178,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 		return s.unreadable(fmt.Errorf("loading %q: %w", entity, err))
 	}
 	if pending && !slices.Contains(s.required, entity) {
-		// This entity has pending records, so it should have been loaded when the shard opened, but it was unreadable then. Its
-		// transaction may have ended in the meantime. If the marker was not durable yet, this read has missed the marker. So the
-		// shard must open again.
+		// This entity has records of an open transaction. It should have been loaded when the shard opened, but it was unreadable
+		// then. The transaction may have ended since, with a marker that is not durable yet. This read cannot see such a marker,
+		// so the shard must open again.
 		s.drop()
 		return nil
 	}
@@ -201,7 +201,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) endLoad(entity string, recs []located[Rec])
 	s.finish(nil, nil)
 }
 
-// samplesPrefix returns the key prefix of a group's offset samples if its load must read them. Otherwise it returns nil.
+// samplesPrefix returns the key prefix of a group's offset samples, if loading the group must read them too. Otherwise it returns
+// nil.
 func (s *Shard[Req, Rec, Resp, Eff]) samplesPrefix(entity string) []byte {
 	if m, is := s.m.(groupMachine); is {
 		return m.SamplesPrefix(entity)

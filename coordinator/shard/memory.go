@@ -7,7 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// maxTransient limits the memory of transient entities, in bytes. Package directory defines them.
+// maxTransient limits the memory of transient entities, in bytes. An idle group or transactional id is transient if it is not
+// stored, or if only background work has read it.
 const maxTransient = 32 << 20
 
 // When the heap is nearly full, the limit for idle entities shrinks, but never below 1/minShare of its setting.
@@ -102,7 +103,7 @@ type Evicter interface {
 	Evict(before time.Time) (oldest, latest time.Time, some bool)
 }
 
-// transients is the Evicter of a shard's transient entities.
+// transients is an Evicter that evicts only a shard's transient entities: see maxTransient.
 type transients[Req, Rec, Resp, Eff any] struct{ s *Shard[Req, Rec, Resp, Eff] }
 
 func (s *Shard[Req, Rec, Resp, Eff]) transients() Evicter { return transients[Req, Rec, Resp, Eff]{s} }
@@ -120,9 +121,9 @@ func (t transients[Req, Rec, Resp, Eff]) Evict(before time.Time) (oldest, latest
 // NeverUsed is an argument for Evict. It selects entities that no request has used since they were loaded.
 var NeverUsed = time.Time{}.Add(1)
 
-// Evict first evicts the entities that only background work has read. If the others exceed a limit by themselves, it
-// evicts the least recently used ones until an eighth of that limit is free. It keeps the entity that was used last, even
-// if it is too large. Otherwise each request would load it again.
+// Evict frees memory if a limit is exceeded. It first evicts the entities that only background work has read. If the remaining
+// entities still exceed a limit, it evicts the least recently used ones until an eighth of that limit is free. It always keeps
+// the entity that was used last, even if it is too large. Otherwise each request would load that entity again.
 func (m *Memory) Evict(shards []Evicter) {
 	if !m.isExceeded() {
 		return
@@ -162,7 +163,7 @@ func evictOldest(shards []Evicter, used *atomic.Int64, limit int64) {
 		if none || !oldest.Before(latest) || !before.Before(latest) {
 			return
 		}
-		// Continue with the next eighth of the time between the oldest and the latest use.
+		// Evict the next batch: move the cutoff to an eighth of the way from the oldest use to the latest use.
 		if next := oldest.Add(latest.Sub(oldest)/8 + 1); next.After(before) {
 			before = next
 		} else {

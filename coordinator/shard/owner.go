@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// turnAway ends a request that the machine has not admitted. Like a response, ErrAtBroker is sent only when all earlier records
-// are durable, because one of them may have made the broker the owner.
+// turnAway ends a request that the state machine has not admitted. It returns most errors at once. But it delays ErrAtBroker
+// until all earlier records are durable, because one of these records may have made the broker the owner.
 func (s *Shard[Req, Rec, Resp, Eff]) turnAway(why error, reply func(Resp, error)) error {
 	if !errors.Is(why, ownership.ErrAtBroker) {
 		return why

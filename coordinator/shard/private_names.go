@@ -6,20 +6,22 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// privateNames is a filter of the groups or transactional ids that have private records, so that loading any other one needs no
-// read of such records. An id that the filter misses could get the wrong owner. So the shard adds each key that it appends after
-// it has opened. privateNames is safe for concurrent use.
+// privateNames is a filter of the groups or transactional ids that have private records. For all other ids, a load can skip the
+// search for such records. The filter must never miss an id, because that id could get the wrong owner. So the shard adds every
+// key that it appends. privateNames is safe for concurrent use.
 type privateNames struct{ filter namefilter.Filter }
 
-// add adds the id in the key of a private record to the filter. It ignores the keys of other records.
+// add adds a group or transactional id to the filter, if the key belongs to one of kcoord's private records about it. It ignores
+// all other keys.
 func (p *privateNames) add(key []byte) {
 	if id, _, ok := ownership.SplitKey(key); ok {
 		p.filter.Add(id)
 	}
 }
 
-// prefixes returns the key prefixes of the private records that must be loaded with a group or transactional id. The index does
-// not find these records, because it treats them as orphans. The argument samples is one more prefix to include, or nil.
+// prefixes returns the key prefixes of the private records that must be loaded with a group or transactional id. The log's index
+// does not find these records, because it assigns them to no group or id. If the argument samples is not nil, the result includes
+// it as one more prefix.
 func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []byte) (all [][]byte) {
 	if p.mayHave(log, id) {
 		all = ownership.Prefixes(id)

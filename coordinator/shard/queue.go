@@ -2,11 +2,12 @@ package shard
 
 import "github.com/kcoord/kcoord/storage"
 
-// maxCopied is the largest number of released deliveries that are copied, so that their slice can be used again. If
-// there are more, the caller gets the whole slice.
+// maxCopied is how many released replies and effects are copied out of their slice, so that the shard can reuse the slice. If
+// more are released at once, the shard hands over the slice itself.
 const maxCopied = 2
 
-// position counts the records and confirmations that a shard has requested, or that its log has completed.
+// position is a point in a shard's progress: a log offset, and a number of leadership confirmations. It describes either how much
+// the shard has requested, or how much its log has completed.
 type position struct {
 	offset        storage.Offset
 	confirmations int64 // calls of Log.Confirm since the shard opened
@@ -16,7 +17,7 @@ func (p position) reaches(gate position) bool {
 	return p.offset >= gate.offset && p.confirmations >= gate.confirmations
 }
 
-// queue holds gated deliveries, ordered by their gates.
+// queue holds the replies and effects that wait for the log. They are ordered by the position that each one waits for.
 type queue[Resp, Eff any] struct {
 	items []delivery[Resp, Eff]
 	head  int

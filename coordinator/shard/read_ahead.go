@@ -8,13 +8,13 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// After a start, all busy groups are needed at once, and a separate seek for each of them would take much of the CPU. So the load
-// of one group reads a whole page of its neighbors in key order, and keeps those that were written recently. Each page is read at
-// most once.
+// After a start, clients need all busy groups at once, and a separate disk seek for each group would take much of the CPU. So
+// when the shard loads one group, it also reads a page of neighboring groups in key order, and keeps those that were written
+// recently. Each page is read at most once.
 
 const (
 	pageSize = 32
-	// recentTime is the longest time since the last write of a busy group.
+	// recentTime is how recently a group must have been written for the shard to load it ahead of its first request.
 	recentTime = 10 * time.Minute
 	// readAheadAfter is how many entities a shard loads singly before it starts to read their neighbors too. A quiet shard would
 	// gain nothing from that.

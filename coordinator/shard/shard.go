@@ -45,8 +45,9 @@ type Options[Req, Rec, Resp, Eff any] struct {
 	Stepped func(m machine.Machine[Req, Rec, Resp, Eff])
 	// Memory limits the memory of idle entities. Nil: nothing is evicted.
 	Memory *Memory
-	// Opened is called, under the shard's lock, after the shard was opened. The argument took is the time that the
-	// opening took. Another goroutine should then call Shard.Open soon. The field Opened may be nil.
+	// Opened is called under the shard's lock after the shard was opened. The argument took is the time that the opening took.
+	// Soon afterwards, another goroutine should call Shard.Open, which loads the entities that must be in memory. Opened may be
+	// nil.
 	Opened func(took time.Duration)
 	// Failed reports a failed append, a failed opening, or an entity that could not be read. The same error is reported
 	// at most every ten seconds.
@@ -66,8 +67,8 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	cache    machine.Cache         // m, if it is one
 	expirer  machine.Expirer       // m, if it is one
 	replacer machine.Replacer[Rec] // m, if it is one
-	// end is the log's end after the shard's own appends. It differs from the log's End after a failed append, until
-	// the log has reported the failure. Replies of steps that saw the failed records must stay gated.
+	// end is the offset that the log would end at if all of the shard's appends had succeeded. After a failed append, it differs
+	// from Log.End until the log has reported the failure. This holds back the replies of all steps that saw the failed records.
 	end     position
 	durable position
 	now     time.Time // the time of the latest step
@@ -97,7 +98,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	out machine.Output[Rec, Resp, Eff]
 }
 
-// delivery is a reply or an effect. It is gated until its records are durable.
+// delivery is a reply or an effect. The shard holds it back until the records of its step are durable.
 type delivery[Resp, Eff any] struct {
 	gate  position // it is released when the log has reached this position
 	kind  kind
@@ -277,7 +278,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Adjust(change func(machine.Machine[Req, Rec
 	}
 }
 
-// Waiting returns the number of gated replies and effects, and the number of parked requests.
+// Waiting returns two counts. The result gated counts the replies and effects that wait for their records to become durable. The
+// result parked counts the requests that the machine has not answered yet.
 func (s *Shard[Req, Rec, Resp, Eff]) Waiting() (gated, parked int) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -323,8 +325,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(R
 	s.stepped()
 }
 
-// send holds back a reply or an effect until all records so far are durable, and the quorum has confirmed its leader as often as
-// the shard has asked.
+// send releases a reply or an effect once all records that the shard has appended so far are durable. In a quorum, it also waits
+// for all calls of Log.Confirm so far, which prove that this node still leads.
 func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	d.gate = s.end
 	if s.durable.reaches(d.gate) {

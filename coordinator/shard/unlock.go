@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// progress is the latest report of a log. The shard gets a new progress each time it opens, so that late reports of an
-// earlier log have no effect.
+// progress holds the log's latest report on how far it is durable. The shard gets a new progress each time it opens, so that late
+// reports of an earlier log have no effect.
 type progress struct {
 	end           atomic.Int64
 	confirmations atomic.Int64
@@ -89,7 +89,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) pause() {
 	}
 }
 
-// openGate releases the deliveries whose records are durable. After a failure it drops the machine.
+// openGate releases the replies and effects whose records have become durable. If the log has failed, it also discards the state
+// machine.
 func (s *Shard[Req, Rec, Resp, Eff]) openGate() {
 	failure := s.progress.failure.Load() // must be read before end: after a failure, end does not change any more
 	end := storage.Offset(s.progress.end.Load())

@@ -12,7 +12,8 @@ func NameAtBroker(topic string) string {
 	return topic
 }
 
-// NameInTxn returns the name under which a transaction stores a topic of the broker.
+// NameInTxn returns the name under which a transaction stores a topic of the broker. Only __consumer_offsets gets another name:
+// see BrokerOffsetsTopic.
 func NameInTxn(topic string) string {
 	if topic == OffsetsTopic {
 		return BrokerOffsetsTopic
@@ -20,8 +21,8 @@ func NameInTxn(topic string) string {
 	return topic
 }
 
-// BeginOffsets asks whether a TxnOffsetCommit may be forwarded to a group of the broker. It adds the broker's partition
-// to the transaction. The response is a WriteVerdict. The node sets the numbers of the partitions.
+// BeginOffsets asks whether a TxnOffsetCommit may be forwarded to a group that the broker owns. It adds the group's partition of
+// the broker's __consumer_offsets to the transaction. The response is a WriteVerdict. The node fills in the partition numbers.
 type BeginOffsets struct {
 	VerifyOffsets
 	// Implicit is true from version 5 of TxnOffsetCommit on. The request may then begin the transaction. Clients with earlier

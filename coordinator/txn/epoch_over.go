@@ -5,9 +5,9 @@ import "slices"
 // refusal tracks which errors a producer has already got since its epoch ended.
 //
 // Client libraries request their next epoch after UNKNOWN_PRODUCER_ID (KIP-360), but they differ in which request must get this
-// error. For most, it is a request that adds a partition. librdkafka before 2.0 and kafka-python only abort after that, and try
-// again. So kcoord answers their second attempt to add with success, and refuses the Produce instead. The first attempt must
-// fail, because Java would repeat a refused Produce for minutes.
+// error. Most need it in the response to a request that adds a partition, so kcoord refuses the first such request. librdkafka
+// before 2.0 and kafka-python then only abort, and add the partition again. So kcoord answers the second attempt with success,
+// and refuses the Produce instead. kcoord cannot begin with the Produce, because Java would retry a refused Produce for minutes.
 type refusal struct {
 	of    Producer
 	stage refusalStage
@@ -27,9 +27,9 @@ func (e *entry) isEpochOver(p Producer) bool {
 	return e.epochOver && p == e.producer || slices.ContainsFunc(e.doubts, func(d Doubt) bool { return d.IsEpochOver && d.Producer == p })
 }
 
-// refuseEpoch answers a request of a producer whose epoch is over. A transaction that needs no more partitions can still commit.
-// refuseEpoch never answers an abort: that still goes to the broker's coordinator or to the machine. If Passage.ReplacesCode is
-// set, the caller changes the code in the abort's response with AbortCode.
+// refuseEpoch answers a request of a producer that must get its next epoch. An open transaction can still commit if it adds no
+// more partitions. refuseEpoch never answers an abort itself: the broker's coordinator or the Machine handles it. If
+// Passage.ReplacesCode is set, the caller must pass the abort's error code through AbortCode.
 func (e *entry) refuseEpoch(r Pass) Passage {
 	if !e.isEpochOver(r.Producer) {
 		return Passage{}
@@ -75,9 +75,9 @@ func (e *entry) hasDoubtfulOffsets(p Producer) bool {
 	})
 }
 
-// AbortCode returns the error code that the producer gets for an abort, given the code from the coordinator. It replaces both
-// success and INVALID_TXN_STATE. The coordinator returns the latter if it has not seen the transaction begin, and the previous
-// one was committed.
+// AbortCode converts the coordinator's error code for an abort into the code that the producer gets. If ReplacesCode is set, it
+// replaces both success and INVALID_TXN_STATE. The coordinator returns INVALID_TXN_STATE if it has not seen this transaction
+// begin, and the previous transaction was committed.
 func (p Passage) AbortCode(code int16) int16 {
 	if p.ReplacesCode && (code == none || code == invalidTxnState) {
 		return p.Code

@@ -22,7 +22,7 @@ const (
 	writeInterval = time.Minute
 	// maxCountDelay is the longest time between two records of a repeated event.
 	maxCountDelay = time.Hour
-	// saveInterval is how often a shard tries again to write the delayed events.
+	// saveInterval is how often a shard tries again to write the history events that it has delayed to limit their rate.
 	saveInterval = 5 * time.Second
 )
 
@@ -88,8 +88,8 @@ func (m *Machine) writeEvent(id string, ev *Event) {
 	m.out.Effect(written)
 }
 
-// stored converts the event to the form in which the history stores it now. If withID is true, the result includes the
-// transactional id, as needed for the copy in the history of the empty id.
+// stored converts the event to a history.Event that is written at the time now. If withID is true, the result includes the
+// transactional id. That is needed for the copy in the shard's common history, which is stored under the empty id.
 func (ev *Event) stored(now time.Time, withID bool) history.Event {
 	kind := history.ProducerEvent
 	if ev.Rule == RuleInit || ev.Rule == RuleRotated {

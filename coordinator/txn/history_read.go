@@ -49,8 +49,9 @@ func (ev *Event) LacksOther() bool {
 	return ev.Other.isUnknown() && ev.otherProducer() != state.NoProducer
 }
 
-// FindOther fills in the field Other from starts, the id's events of the kind history.ProducerStarted. It takes the client that
-// started with the other producer's id, in that producer's epoch or the closest earlier one.
+// FindOther fills in ev.Other, the second client that the event involves. The argument starts has the transactional id's events
+// of the kind history.ProducerStarted. FindOther picks the start that has the other producer's producer id, and the same epoch or
+// else the closest earlier one.
 func (ev *Event) FindOther(starts []Event) {
 	wanted, closest := ev.otherProducer(), state.NoEpoch
 	for _, s := range starts {

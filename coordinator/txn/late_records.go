@@ -49,14 +49,16 @@ type Look struct {
 	IsAwaited bool
 }
 
-// Looked is the result of a Look. Partitions that cannot answer yet are in none of its lists. The response is a Result.
+// Looked reports the result of a Look, which checks partitions for late records. A partition that cannot be checked yet appears
+// in none of the three lists. The response is a Result.
 type Looked struct {
 	Look
 	// Clean partitions have no open record of the producer.
 	Clean Topics
-	// Open partitions have an open record of the producer, or kcoord is not allowed to ask them.
+	// Open lists the partitions that have a record of the producer in an open transaction, and those that kcoord is not allowed
+	// to query.
 	Open Topics
-	// Past partitions have seen a later epoch, so they refuse late records.
+	// Past lists the partitions that have seen a later epoch of the producer, and so refuse its late records.
 	Past Topics
 	// EpochAtBroker is the current epoch of a producer id that the broker has issued, or 0.
 	EpochAtBroker Epoch
@@ -68,8 +70,8 @@ func (r NoteDoubt) Entity() (string, bool) { return id(r.TransactionalID) }
 // Entity is part of Request and Effect.
 func (r Look) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// cleanFor is how long the result of a Look stays valid for the request that waited for it. The node repeats that request at
-// once, but a client may take longer.
+// cleanFor is how long a check that has found no late records (see Look) stays valid. The request that waited for the check must
+// be repeated within this time. The node repeats it at once, but a client may take longer.
 const cleanFor = 5 * time.Second
 
 // looks is the in-memory state of the checks for late records of one transactional id.
@@ -94,8 +96,9 @@ func (e *entry) looking() *looks {
 }
 
 // ExposedToLateWrites returns the partitions of an ended transaction in which a late write would open a new transaction. After a
-// commit, these are only the partitions of the broker's __consumer_offsets. All records were acknowledged, so the broker drops a
-// late copy as a duplicate. But it cannot do that for offsets, which have no sequence numbers.
+// commit, these are only the partitions of the broker's __consumer_offsets. In other partitions, all records were acknowledged
+// before the commit, so the broker drops a late copy as a duplicate. The broker cannot detect duplicate offset commits, because
+// they have no sequence numbers.
 func ExposedToLateWrites(topics Topics, commit bool) Topics {
 	return slices.DeleteFunc(slices.Clone(topics), func(t Topic) bool {
 		return !isAtBroker(t) || commit && t.Name != BrokerOffsetsTopic
@@ -117,7 +120,7 @@ func (m *Machine) noteDoubt(e *entry, added Doubt, out *output) {
 	m.storeDoubts(e, doubts, out)
 }
 
-// among returns those of the doubt's partitions that producer p is about to add to its transaction. added lists the partitions
+// among returns the partitions of d that producer p is about to add to its transaction. The argument added lists all partitions
 // that p adds, and is nil if they are unknown.
 func (d Doubt) among(p Producer, added Topics) Topics {
 	switch {
@@ -126,15 +129,16 @@ func (d Doubt) among(p Producer, added Topics) Topics {
 	case added == nil:
 		return d.Topics
 	case !slices.ContainsFunc(added, isAtBroker):
-		// An AddOffsetsToTxn already waits for the check for late offsets, because some libraries do not retry the
-		// TxnOffsetCommit that follows it.
+		// This is an AddOffsetsToTxn. Make it wait until the broker's __consumer_offsets has been checked for late offsets. The
+		// check cannot be left to the TxnOffsetCommit that follows, because some libraries do not retry that request.
 		return ExposedToLateWrites(d.Topics, true)
 	}
 	return d.Topics.Within(added)
 }
 
-// admitDoubtful reports whether a producer may add partitions now, which requires that they have no late record. If it may, the
-// partitions are removed from the id's doubts. Otherwise admitDoubtful starts a Look for the unchecked ones.
+// admitDoubtful reports whether a producer may add partitions to its transaction now. It may do so only if they hold no late
+// record of an earlier transaction. If so, admitDoubtful removes the partitions from e.doubts. Otherwise it emits a Look, which
+// checks the partitions for late records.
 func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output) bool {
 	isAdmitted, hasChanged := true, false
 	doubts := slices.Clone(e.doubts)
@@ -154,7 +158,8 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 		}
 	}
 	if isAdmitted && hasChanged {
-		// Drop the empty doubts of earlier epochs. An ended epoch need not be stored once the producer has a later one.
+		// Drop each Doubt that has no partitions left and belongs to an earlier epoch. Once the producer has a later epoch,
+		// kcoord need not remember that the earlier one has ended.
 		m.storeDoubts(e, slices.DeleteFunc(doubts, func(d Doubt) bool {
 			return len(d.Topics) == 0 && d.Producer.ID == p.ID && d.Producer.Epoch < p.Epoch
 		}), out)

@@ -69,8 +69,8 @@ func (m *Machine) list(r List) Response {
 	return resp
 }
 
-// began reports whether the transaction began longer ago than r.LongerThan. For an id without a transaction, the start
-// counts as a millisecond before 1970, as in Kafka.
+// began reports whether the transaction began longer ago than r.LongerThan. For an id without a transaction, the start timestamp
+// counts as -1, as in Kafka.
 func (e *entry) began(m *Machine, r List) bool {
 	started := e.started
 	if started.IsZero() {

@@ -21,7 +21,8 @@ import (
 type Former struct {
 	Producer Producer     `json:"producer"`
 	Status   state.Status `json:"status"` // Empty, CompleteCommit or CompleteAbort
-	// Predecessor may repeat the InitProducerId or EndTxn that led to Producer. It is NoProducer if there is none.
+	// Predecessor is the producer id and epoch in the InitProducerId or EndTxn whose response issued Producer. A client may still
+	// retry that request. Predecessor is NoProducer if there is none.
 	Predecessor Producer `json:"predecessor"`
 	// MayInit is true if the id's previous coordinator would also accept an InitProducerId from Predecessor. Predecessor is then
 	// not a zombie.
@@ -31,26 +32,29 @@ type Former struct {
 // producerChange is kcoord's own record about a transactional id that has moved between kcoord and the broker. It says which
 // earlier producers may get the new producer id. It is stored as JSON.
 type producerChange struct {
-	// Formers has several elements if the producer was idle during several moves. The oldest is first.
+	// Formers lists the producers from before the transactional id changed its owner, oldest first. It has several elements if
+	// the producer stayed idle during several such changes.
 	Formers    []Former  `json:"formers"`
 	Next       Producer  `json:"next"`
 	IsAtBroker bool      `json:"atBroker"` // the broker has issued Next
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
 	At         time.Time `json:"at"`
 
-	// The following fields share this record, because any other private record would make kcoord the owner of the transactional
-	// id.
+	// The following fields are kept in this record rather than in records of their own. If the transactional id had any other
+	// private record in kcoord's log, kcoord would count as its owner.
 	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
 	Hidden   []HiddenTopic   `json:"hidden,omitempty"`
 	Doubts   []Doubt         `json:"doubts,omitempty"`
-	// Retired is RetireID.AtBroker, if an operator has retired the id. A producer may have started since: see entry.retired.
+	// Retired is set if an operator has retired the transactional id. It is the producer that the id had at the broker then
+	// (RetireID.AtBroker). A new producer may have started since, which ends the retirement: see entry.retired.
 	Retired *Producer `json:"retired,omitempty"`
-	// RetiredID is the producer id that the transactional id had at kcoord when it was retired. The next producer gets a new
-	// producer id, and a restore can fence that one too.
+	// RetiredID is the producer id that the transactional id had at kcoord when an operator retired it. A later producer gets a
+	// new producer id, and a restore can fence that producer too. RetiredID tells such a fence apart from the retirement.
 	RetiredID ProducerID `json:"retiredID,omitempty"`
-	// LastUsed is the latest use before the id was given back or retired.
+	// LastUsed is when the transactional id was last used before kcoord gave it back to the broker, or before an operator retired
+	// it.
 	LastUsed time.Time `json:"lastUsed,omitzero"`
 }
 
@@ -99,7 +103,7 @@ func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 }
 
 // answerCurrent answers the producer that was current before the transactional id changed its owner. The response either contains
-// the new producer id next, or makes the producer ask for it.
+// the new producer id (the argument next), or has an error that makes the producer ask for a new id.
 func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	isV2 := r.Version >= 2
 	switch {

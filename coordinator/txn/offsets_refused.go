@@ -20,9 +20,9 @@ func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // RefusalNoted is the response to OffsetsRefused.
 type RefusalNoted struct {
-	// Since is the time of the producer's start, or of its latest transaction that has committed offsets. The output for all
-	// records that the application read after this time is uncommitted. Since is zero if it is unknown, for example because the
-	// shard has opened during the refused transaction.
+	// Since is when the producer started, or when one of its transactions last committed offsets. The application has committed
+	// no output for the records that it read after this time. Since is zero if the time is unknown, for example because the shard
+	// opened during the refused transaction.
 	Since time.Time
 }
 
@@ -33,7 +33,7 @@ type RefusedMember struct {
 	Code       int16
 }
 
-// IsStale reports whether the group has refused the member itself.
+// IsStale reports whether the commit was refused because its member is outdated, unknown or missing, and not for another reason.
 func (m RefusedMember) IsStale() bool {
 	switch m.Code {
 	case kerr.StaleMemberEpoch.Code, kerr.IllegalGeneration.Code, kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code, kerr.GroupIDNotFound.Code:

@@ -45,8 +45,8 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 	return resp
 }
 
-// applyPrivate applies a record whose key has none of Kafka's types (an orphan), if it is one of kcoord's own records about a
-// transactional id.
+// applyPrivate applies one of kcoord's own records about a transactional id. It is called for records whose key has none of
+// Kafka's types, and ignores those that are not kcoord's.
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {

@@ -34,7 +34,7 @@ func provenProtocol(t *state.Txn) protocol {
 		return protocolNone
 	}
 	isFromProducer := t.Status == state.Ongoing || t.Status == state.PrepareCommit || t.Status == state.CompleteCommit
-	// Records of transaction.version 0 have neither of these fields.
+	// A record that was written at transaction.version 0 stores neither Version nor Previous.
 	hasVersion := t.Version > 0 || t.Previous != state.NoProducerID
 	if !isFromProducer || !hasVersion {
 		return protocolUnknown

@@ -13,7 +13,7 @@ func (m *Machine) refusal(e *entry, req Request, code int16) Response {
 	return m.explain(e)
 }
 
-// failure returns the response to a request that has only an error code.
+// failure returns an error response of the right type for a request. The response carries only the error code.
 func failure(req Request, code int16) Response {
 	switch r := req.(type) {
 	case Init:

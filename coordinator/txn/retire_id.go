@@ -7,11 +7,12 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// RetireID fences all producers of a transactional id that an operator has declared unused. If kcoord owns the id, the id gets
-// the highest epoch, as after a restore, and its expiry time does not change. A producer that starts later ends the retirement.
+// RetireID fences all producers of a transactional id that an operator has declared unused. If kcoord owns the id, it sets the
+// producer epoch to the highest value, and leaves the id's expiry time unchanged. A producer that starts later ends the
+// retirement.
 //
-// The response is a Result. Its code is CONCURRENT_TRANSACTIONS if a transaction is open, if the id's owner is changing, or if
-// IsAtBroker names the wrong owner.
+// The response is a Result. Its code is CONCURRENT_TRANSACTIONS if a transaction is open, if the id is moving between kcoord and
+// the broker, or if IsAtBroker does not match the id's actual owner.
 type RetireID struct {
 	Client
 	TransactionalID string
@@ -25,9 +26,9 @@ type RetireID struct {
 	LastUsed time.Time
 }
 
-// RetiredTimeout is the transaction timeout that kcoord sets at the broker when it retires an id. No real producer could work
-// with it. So this timeout in the broker's record shows that the id was retired and not used, even after a restore has lost
-// kcoord's own record of that.
+// RetiredTimeout is the transaction timeout that kcoord sets at the broker when it retires a transactional id. No real producer
+// could work with it. So if the broker still has this timeout, no producer has used the id since it was retired. That evidence
+// remains even if a restore loses kcoord's own record of the retirement.
 const RetiredTimeout = time.Millisecond
 
 // ListUses returns when each readable id was last used, without loading it. The response is a Uses.
@@ -42,12 +43,13 @@ func (r RetireID) Entity() (string, bool) { return id(r.TransactionalID) }
 // Entity is part of Request.
 func (ListUses) Entity() (string, bool) { return "", false }
 
-// IsRetired reports whether an id is retired, given its current producer at its owner.
+// IsRetired reports whether a transactional id is retired. current is the producer id and epoch that it has at its owner, which
+// is kcoord or the broker.
 func (n MoveNotes) IsRetired(current Producer) bool { return n.Retired != nil && *n.Retired == current }
 
-// LastUseAtBroker returns when an id that the broker owns was last used, or zero if that is unknown. The broker reports only the
-// id's current producer, and when its latest transaction began. It forgets that time in each InitProducerId, including those that
-// kcoord sends.
+// LastUseAtBroker returns when a transactional id that the broker owns was last used, or zero if that is unknown. The arguments
+// are what the broker reports: the id's current producer, and when its latest transaction began. The broker forgets that time at
+// each InitProducerId. If kcoord has sent that request itself, the result is the time that kcoord has stored.
 func (n MoveNotes) LastUseAtBroker(current Producer, began time.Time) time.Time {
 	if began.IsZero() && (n.IsRetired(current) || n.NeedsKcoord && current == n.Next) {
 		return n.LastUsed
@@ -78,8 +80,8 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 	return Result{none}
 }
 
-// retired returns the id's current producer at kcoord or at the broker if the id is retired. Otherwise it returns nil. h may be
-// nil.
+// retired returns nil unless the transactional id is retired. For a retired id, it returns the current producer id and epoch,
+// whether kcoord or the broker owns the id. h may be nil.
 func (e *entry) retired(h *producerChange) *Producer {
 	switch {
 	case h == nil || h.Retired == nil:

@@ -33,9 +33,9 @@ type committer struct {
 	group string
 }
 
-// checkCommitter does for the TxnOffsetCommits of a group what checkControl does for control requests. Some clients
-// send them over the connection of control requests. Other clients use a separate connection, which may be older than
-// the latest control connection.
+// checkCommitter detects a TxnOffsetCommit that arrives late on an old connection, as checkControl does for control requests. It
+// tracks the connection of these commits separately. Some clients send them over the connection of their control requests. Other
+// clients use a second connection, which may be older than the latest control connection.
 func (m *Machine) checkCommitter(e *entry, r VerifyOffsets) (Stale, bool) {
 	latest := Client{}
 	if e.committer.group == r.Group {

@@ -14,8 +14,9 @@ type Check struct{ TransactionalID string }
 // Entity is part of Request.
 func (r Check) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// ShareCalendar sets the function that returns how long it takes until a retention time has certainly passed. After a jump of the
-// clock, that can be longer than the end date suggests. Like the current time, the function's result is an input of the machine.
+// ShareCalendar sets the function that tells the machine how long to wait until a retention time has certainly passed. After a
+// jump of the wall clock, that wait can be longer than the time until end. Like the current time, the function's result is an
+// input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
@@ -25,7 +26,8 @@ func (m *Machine) untilExpiry(used time.Time) time.Duration {
 	return m.until(used.Add(m.cfg.Expiration), m.cfg.Expiration)
 }
 
-// nextSweep returns the sweep that is due first, and its time.
+// nextSweep returns the timer queue that is due first, and when it is due. There are two queues: one for transaction timeouts,
+// and one for the expiry of ids.
 func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bool) {
 	abort, aborts := m.aborts.Next()
 	expire, expires := m.expiry.Next()
@@ -35,7 +37,7 @@ func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bo
 	return abort, &m.aborts, aborts
 }
 
-// fire fires the first timer of a sweep.
+// fire handles the earliest timer in the queue s.
 func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	t := s.First()
 	switch {
@@ -54,7 +56,8 @@ func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	}
 }
 
-// check does what the timer would have done, unless the id was used after the timer was due.
+// check handles a Check, which a timer emits if its transactional id is not in memory. It aborts a transaction that has timed
+// out, or expires the id. It does neither if the id was used after the timer was due.
 func (m *Machine) check(e *entry, out *output) Response {
 	m.expiry.Done()
 	switch t := m.hard.Txn(e.id); {

@@ -106,8 +106,9 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	return res, v.downgrade(ctx, c, res)
 }
 
-// lowers reports whether a change may need a rewrite of records. That includes a target with the same version if the target names
-// a patch release. Such a release may be unable to read records that the latest release with this version can read.
+// lowers reports whether a change may need a rewrite of records. That is so if it lowers the version or a feature. It is also so
+// if the version stays the same, but the target names a patch release. That release may be unable to read some records that the
+// latest release with this version can read.
 func lowers(from, to metadataversion.Target) bool {
 	if to.Version < from.Version || to.Version == from.Version && to.Release.Patch >= 0 {
 		return true

@@ -19,9 +19,9 @@ func (v *Versions) CheckConsumerGroups() error {
 	return nil
 }
 
-// withoutUnreadable returns the target with group.version 0 if its metadata.version is so old that a rewrite deletes the records
-// of consumer groups. Kafka allows consumer groups at any metadata.version, but the rewrite must not delete the records of groups
-// that are still served.
+// withoutUnreadable turns consumer groups off (group.version 0) in a target whose metadata.version is too old for their records.
+// Kafka allows consumer groups at any metadata.version. But the rewrite for such a version deletes their records, so kcoord must
+// not serve these groups any more.
 func withoutUnreadable(to metadataversion.Target) metadataversion.Target {
 	if to.Version < metadataversion.GroupVersion.Since(1) {
 		to.Levels[metadataversion.GroupVersion] = 0

@@ -27,14 +27,15 @@ var ledgerKey = []byte("kcoord.versions")
 // ledgerFormat is the format of the record's value, which is JSON.
 const ledgerFormat = 1
 
-// These entries among the ledger's features are kcoord's own. This build accepts them, and does not act on them.
+// These names appear in the ledger's map of features, but they are kcoord's own flags and not features of Kafka. This build
+// accepts them, and does not act on them.
 const (
 	levelFeature = "kcoord.level" // releases up to 0.7.0 have stored it with the first consumer group
 	movesFeature = "kcoord.moves" // see NoteMoves
 )
 
-// ledger is the stored form of the finalized version and of the rewrite. It is one record in the backend, so that both
-// change together and every checkpoint contains them.
+// ledger stores the finalized version, and the progress of rewriting the records for a new version. It is one record in the
+// backend, so that both change together and every checkpoint contains them.
 type ledger struct {
 	Format   int              `json:"format"`
 	Epoch    int64            `json:"epoch"` // grows with each change of the version or the features
@@ -42,7 +43,7 @@ type ledger struct {
 	Features map[string]int16 `json:"features"`
 	Rewrite  *Rewrite         `json:"rewrite,omitempty"`      // nil: no rewrite is running
 	Last     *Rewrite         `json:"last_rewrite,omitempty"` // the last rewrite that ended
-	// Restored holds where the logs of transactional ids ended when the backend was last restored from a backup.
+	// Restored maps each shard of transactional ids to the end offset of its log at the latest restore from a backup.
 	Restored map[storage.ShardID]storage.Offset `json:"restored,omitempty"`
 
 	PrefersCluster         bool              `json:"prefers_cluster,omitempty"`
@@ -85,8 +86,9 @@ func (r *Rewrite) clone() *Rewrite {
 	return &c
 }
 
-// locate moves the paths of the checkpoint and the report into a folder. The stored ledger has paths relative to
-// Options.Folder, because each node of a quorum has its own. Earlier releases stored full paths. r may be nil.
+// locate changes the paths of the checkpoint and the report so that they point into the given folder. It moves no files. The
+// stored ledger has paths relative to Options.Folder, because each node of a quorum has its own folder. Earlier releases stored
+// full paths. r may be nil.
 func (r *Rewrite) locate(folder string) {
 	if r == nil {
 		return
@@ -106,8 +108,8 @@ type Finalized struct {
 	// PrefersCluster is true if requests from the tool kafka-features apply to the cluster by default, and not only to kcoord. It
 	// is false in data that older releases have created.
 	PrefersCluster bool
-	// ClusterHadGroupVersion is true if the cluster had group.version turned on at a time when it could still be downgraded to
-	// Kafka 3.
+	// ClusterHadGroupVersion is true if the cluster has had group.version turned on while a downgrade of the cluster to Kafka 3
+	// was still possible.
 	ClusterHadGroupVersion bool
 	// HasLostEpochs is true if a downgrade has ever deleted records. These records may have stored the epochs of consumer groups.
 	HasLostEpochs bool

@@ -58,7 +58,7 @@ type report struct {
 	path string // "": there is no file, and losses are only counted
 	f    *os.File
 	size int64 // of the complete lines
-	// reported contains the records in the file that the rewrite may visit again.
+	// reported has the records that the file already lists. The rewrite may visit them again, and must not list them twice.
 	reported map[place]bool
 
 	// Losses that are not in the file yet, and their lines.

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// A chunk is a number of records. Their losses are written to the report with one sync.
+	// The rewriter works in chunks of up to chunkRecords records. It syncs its report of lost data once for each chunk.
 	chunkRecords = 2048
 	chunkBytes   = 1 << 20
 	// batchRecords is the number of records that a shard replaces at once. A chunk consists of several such batches.
@@ -29,7 +29,7 @@ const (
 // restFactor is the length of a rest in relation to the work before it. Tests do not rest.
 var restFactor = 10
 
-// rewriter replaces the records that the target cannot read.
+// rewriter replaces the records that the target version of a downgrade cannot read.
 type rewriter struct {
 	v         *Versions
 	compactor storage.Compactor
@@ -156,8 +156,9 @@ func (p *pass) visit(at storage.Offset, rec storage.Record) error {
 	return p.writeChunk()
 }
 
-// writeChunk syncs the report of the chunk's losses, and then asks the shard to replace the records in batches. After a
-// crash between the two, the report already lists losses that happen only when the rewrite continues.
+// writeChunk first syncs the report that lists the data which this chunk's records will lose. Then it asks the shard to replace
+// the records in batches. After a crash between these two steps, the report lists losses that have not happened yet. They happen
+// when the rewrite continues.
 func (p *pass) writeChunk() error {
 	if len(p.chunk) == 0 {
 		return nil

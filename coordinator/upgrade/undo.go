@@ -204,8 +204,8 @@ func (u *undo) isRewritten(log metadataversion.Log, old storage.Record, value []
 	})
 }
 
-// writeLedger ends the downgrade by storing the checkpoint's version. If the current version is higher, it keeps that one,
-// because later records may need it.
+// writeLedger ends the undo by storing the checkpoint's version as the finalized one. If the current version is higher, it keeps
+// the current version, because later records may need it.
 func (u *undo) writeLedger() error {
 	f, nowErr := u.now.finalized()
 	before, err := u.before.finalized()

@@ -25,7 +25,8 @@ var ErrUnanswered = errors.New("the broker has not answered")
 // coordinatorFailures mean that a coordinator has moved or is loading.
 var coordinatorFailures = []*kerr.Error{kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress}
 
-// Client is safe for concurrent use. Its method Send reaches a given broker, or any, and checks nothing.
+// Client sends requests to the brokers of a cluster, and is safe for concurrent use. Its method Send sends a request to a given
+// broker or to any broker, and does not check the response.
 type Client struct {
 	Sender
 
@@ -133,9 +134,9 @@ func (c *Client) Locate(ctx context.Context, kind entity.Kind, ids []string) ([]
 	return c.locate(ctx, kind, ids, lenient)
 }
 
-// Confirm checks that a broker still coordinates all groups, or all transactional ids, that it claims to coordinate. It fails if
-// another broker may have taken over any of them. After a success, the broker's answers include all that was acknowledged before
-// the call. Confirm does not retry, and needs no ACL.
+// Confirm checks that a broker is not a stale coordinator. It fails if another broker may have taken over any of the broker's
+// groups, or any of its transactional ids, depending on kind. After a success, the broker's answers include every change that was
+// acknowledged before the call. Confirm does not retry, and needs no ACL.
 func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) error {
 	first, err := c.viewAt(ctx, AnyBroker)
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MirrorMember is the id with which kcoord's mirror joins a consumer group at the broker. The member normally leaves at
-// once. If the mirror is interrupted, the member stays, and the broker refuses commits until it leaves or its session ends.
+// MirrorMember is the member id with which kcoord joins a consumer group at the broker while it copies offsets there. The member
+// normally leaves at once. If kcoord is interrupted, the member stays. The broker then refuses commits until the member leaves or
+// its session ends.
 const MirrorMember = "kcoord-mirror"
 
 // The member epochs with which a heartbeat joins and leaves a consumer group.
@@ -16,7 +17,8 @@ const (
 	LeaveEpoch int32 = -1
 )
 
-// MirrorHeartbeat returns the request with which the mirror's member joins or leaves a group.
+// MirrorHeartbeat returns the heartbeat with which kcoord's temporary member (see MirrorMember) joins or leaves a group at the
+// broker.
 func MirrorHeartbeat(group string, epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.MemberEpoch = group, MirrorMember, epoch
@@ -24,10 +26,10 @@ func MirrorHeartbeat(group string, epoch int32) *kmsg.ConsumerGroupHeartbeatRequ
 	return req
 }
 
-// HasMirrorMember reports whether the mirror's member is in the group.
+// HasMirrorMember reports whether kcoord's temporary member, MirrorMember, is in the group.
 func (p Presence) HasMirrorMember() bool { return slices.ContainsFunc(p.Members, isMirror) }
 
-// HasClients reports whether a classic group or a consumer group has members other than the mirror's.
+// HasClients reports whether a classic group or a consumer group has members other than kcoord's own MirrorMember.
 func (p Presence) HasClients() bool {
 	return p.HidesMembers || slices.ContainsFunc(p.Members, func(m Identity) bool { return !isMirror(m) })
 }

@@ -21,7 +21,7 @@ const (
 	maxOverdue = 10 * time.Second
 )
 
-// rigor says whether one answer is enough in a cluster of two brokers.
+// rigor is an option of poll. It says whether the answer of one broker is enough if the cluster has two brokers.
 type rigor bool
 
 const lenient, strict rigor = false, true

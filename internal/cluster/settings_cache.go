@@ -142,7 +142,8 @@ func (c *SettingsCache) find(entries *settingsEntries, key settingsKey, maxAge t
 	return e.known, exists && time.Since(e.at) < maxAge
 }
 
-// store keeps and returns the result of a request. It adds the last known values to a failure.
+// store caches and returns the result of a request. If the request has failed, the result gets the last known values besides its
+// error.
 func (c *SettingsCache) store(entries *settingsEntries, key settingsKey, known KnownSettings) KnownSettings {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,7 +10,8 @@ import (
 // firstBatchedFind is the first version of FindCoordinator that accepts several keys.
 const firstBatchedFind = 4
 
-// readForm describes a request that calls may share, apart from the groups, ids or topics that it asks for.
+// readForm describes a read request without the groups, ids or topics that it asks for. Calls with the same form can be merged
+// into one request.
 type readForm struct {
 	api            kmsg.Key
 	version        int16
@@ -61,7 +62,8 @@ func (f readForm) request(names []string) (req kmsg.Request) {
 	return req
 }
 
-// ReadProbe returns a test request for the right Read on topics. The broker checks the right, and then does not find the partition.
+// ReadProbe returns a harmless request that tests the right Read on topics. It names a partition that does not exist, and the
+// broker checks the right before it notices that.
 func ReadProbe(topics []string) *kmsg.DescribeProducersRequest {
 	return &kmsg.DescribeProducersRequest{Topics: convert(topics, func(name string) kmsg.DescribeProducersRequestTopic {
 		return kmsg.DescribeProducersRequestTopic{Topic: name, Partitions: []int32{math.MaxInt32}}
@@ -124,7 +126,7 @@ func pickFrom[Response, Answer any](resp *Response, listOf func(*Response) *[]An
 	}
 }
 
-// convert never returns nil, which stands for all topics in Metadata.
+// convert applies f to each element. It never returns nil, because a nil list in a Metadata request asks for all topics.
 func convert[From, To any](all []From, f func(From) To) []To {
 	converted := make([]To, len(all))
 	for i := range all {

@@ -73,9 +73,9 @@ func (v view) progress() (sum int64) {
 	return sum
 }
 
-// deposes reports whether v shows that the broker which gave the other view has lost a partition that it still claims to lead. A
-// later leader epoch in v proves that. If kcoord's account may not see the epochs, deposes checks whether that broker is missing
-// from v's live brokers, because the controller fences a broker that it cannot reach.
+// deposes reports whether v proves the other view outdated: the broker that gave the other view claims to lead a partition that
+// it has lost. A later leader epoch in v proves that. If kcoord's account may not see the epochs, deposes checks instead whether
+// that broker is missing from v's live brokers, because the controller fences a broker that it cannot reach.
 func (v view) deposes(other view) bool {
 	if len(v.topic.Partitions) == 0 || len(other.topic.Partitions) == 0 {
 		return !slices.Contains(v.live(), other.source)

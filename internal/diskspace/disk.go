@@ -55,7 +55,7 @@ type Disk struct {
 	mostHeld int64
 }
 
-// New measures a volume, and takes the reserve. When the context ends, writes no longer wait for space.
+// New measures a volume, and reserves space on it with a file. When the context ends, writes no longer wait for space.
 func New(ctx context.Context, v Volume) *Disk {
 	total, _, _ := v.Measure()
 	d := &Disk{volume: v, unit: unitOf(total), stop: ctx.Done(), wake: make(chan struct{}, 1)}
@@ -102,7 +102,7 @@ func (d *Disk) WasBlocked(within time.Duration) bool {
 	return isBlocked || at != nil && time.Since(*at) < within
 }
 
-// noteBlock must be called before each change of the level.
+// noteBlock records the current time for WasBlocked if the level is Blocked. It must be called before each change of the level.
 func (d *Disk) noteBlock() {
 	if d.Level() >= Blocked {
 		d.unblocked.Store(new(time.Now()))
@@ -126,7 +126,7 @@ func (d *Disk) RunUnlessBlocked(run func() error) (isDone bool, err error) {
 	}
 }
 
-// SetQuorum sets the level that a majority of the voters does not exceed. The Disk may be nil.
+// SetQuorum sets the disk level of the quorum: a majority of the voters is at this level or a better one. The Disk may be nil.
 func (d *Disk) SetQuorum(l Level) {
 	if d != nil {
 		d.noteBlock()
@@ -159,7 +159,7 @@ func (d *Disk) Update() {
 	d.update()
 }
 
-// UpdateIfFull measures a full disk again, unless another caller does. The Disk may be nil.
+// UpdateIfFull measures the disk again if it was full, unless another caller is already measuring it. The Disk may be nil.
 func (d *Disk) UpdateIfFull() {
 	if d.Usage().Level >= Full && d.mu.TryLock() {
 		defer d.mu.Unlock()
@@ -174,8 +174,9 @@ func (d *Disk) update() {
 	if total == 0 {
 		free = 32 * reserve // only failed writes can show that such a disk is full
 	}
-	// A new file takes at most half of the available space, to leave room for other programs. On a disk with much free
-	// space, the file only needs to be large enough for a start of kcoord. A file that has shrunk grows back to its earlier size.
+	// Choose the size of the reserve's file. A new file takes at most half of the available space, to leave room for other
+	// programs. On a disk with much free space, the file only needs to hold enough space for a start of kcoord. A file that has
+	// shrunk grows back to its earlier size.
 	want := min(reserve, (free+held)/2)
 	if free > 16*reserve {
 		want = reserve / 4

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Folder is the Volume of a data folder. It keeps no state, so an operator may delete the file.
+// Folder is the Volume of a data folder. It keeps no state, so an operator may delete the reserve's file.
 type Folder string
 
 func (f Folder) file() string { return filepath.Join(string(f), "reserve") }
@@ -56,7 +56,8 @@ func (f Folder) lacksOnlyInodes() bool {
 	return err == nil && u.AvailBytes >= maxUnit && f.LacksInodes()
 }
 
-// DropHoles empties a file that holds less space than its size says. A copy of a data folder may have such a file.
+// DropHoles empties the reserve's file if that file is sparse, and so reserves less space than its size says. That can happen
+// when a data folder is copied.
 func (f Folder) DropHoles() error {
 	if info, err := os.Stat(f.file()); err == nil && hasHoles(info) {
 		return os.Truncate(f.file(), 0)
@@ -64,5 +65,5 @@ func (f Folder) DropHoles() error {
 	return nil
 }
 
-// Write calls a function that writes a small file, and repeats the call with space from the reserve.
+// Write calls a function that writes a small file. If the disk is full, Write frees space from the reserve, and repeats the call.
 func (f Folder) Write(write func() error) error { return borrow(f, 0, 0, write) }

@@ -33,8 +33,8 @@ func unitOf(total int64) int64 {
 	return min(max(total/4/reserveUnits, minUnit), maxUnit)
 }
 
-// levelOf returns the level for a measurement. Commits resume a little later than they stop, so that the level does not
-// change with each write.
+// levelOf returns the level for a measurement. Leaving the level Full, at which commits stop, takes more free space than entering
+// it. Otherwise the level could change with each write.
 //
 // REQUIRES: mu held.
 func (d *Disk) levelOf(u Usage) Level {

@@ -42,10 +42,10 @@ func site(frames []runtime.Frame) string {
 }
 
 var (
-	// stateful lists the code that a panic may leave locked or half changed for all clients.
+	// stateful lists the packages whose state all clients share. A panic in them may leave that state locked or half changed.
 	stateful = []string{"coordinator", "storage"}
-	// helpers lists the exceptions from stateful. Request handlers call these packages too, and the packages change state only
-	// when a shard or a log calls them.
+	// helpers lists the packages that do not count as stateful, although their parent does. Request handlers may call them, but
+	// such calls change no state. Only calls from a shard or a log do.
 	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
 	// extras lists further exceptions from stateful. No client depends on the state of these packages, and they load it again
 	// after a panic.

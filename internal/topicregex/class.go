@@ -126,7 +126,8 @@ func (p *parser) escapedClass(fold bool) (text string, size int) {
 	return `\p{` + name + "}", unicodeClassSize
 }
 
-// ranges lists the characters of a table, or all others, for use within brackets.
+// ranges returns the characters of a Unicode table as text for use within the brackets of a character class. If negated is set,
+// it returns all characters outside the table.
 func ranges(table *unicode.RangeTable, negated bool) string {
 	var text strings.Builder
 	var next rune // the first character after the last range

@@ -34,7 +34,8 @@ const (
 const (
 	// maxCount is the highest count in braces. Package regexp also applies it to the product of nested counts.
 	maxCount = 1000
-	// branchSize is the size of a choice. Each choice can add a thread that the matcher runs for every character.
+	// branchSize is how much each branch, such as a |, adds to the size of a pattern. A branch is costly because it can add a
+	// thread that the matcher runs for every character.
 	branchSize = 10
 )
 
@@ -47,7 +48,7 @@ var (
 // flags are the flags that decide whether a name matches. Greediness does not.
 type flags struct{ fold, multiline, dotAll bool }
 
-// operand describes the end of the translation, which a repetition operator would repeat.
+// operand describes the last item in the translated pattern. A repetition operator that follows applies to this item.
 type operand struct {
 	start      int // in parser.out
 	size       int
@@ -105,7 +106,8 @@ func (p *parser) next() rune {
 	return r
 }
 
-// alternatives translates up to a closing parenthesis or the end. It returns the highest product of nested counts.
+// alternatives translates the pattern up to a closing parenthesis or its end. It returns the highest product of nested repetition
+// counts in that part, for example 6 for (a{2}){3}.
 func (p *parser) alternatives(f flags, depth int) (count int) {
 	var last operand // its size is 0 if there is none
 	afterOperator := false
@@ -209,7 +211,7 @@ func (p *parser) atom(f flags) operand {
 	return p.emit(literal(p.character()), "i", f.fold, 1)
 }
 
-// emit writes an operand, with the flag if it is set.
+// emit appends an operand to the output. If isSet is true, it wraps the operand in a group with the flag, as in (?i:a).
 func (p *parser) emit(text, flag string, isSet bool, size int) operand {
 	o := operand{start: len(p.out), size: size, count: 1}
 	if isSet {

@@ -12,7 +12,7 @@ const (
 	// maxSize limits the estimated work of compiling and matching a pattern. Each character adds 1, and a repetition such as {3}
 	// multiplies the size of its operand.
 	maxSize = 50_000
-	// maxDepth is the most groups within each other.
+	// maxDepth limits how deeply a pattern may nest its parenthesized groups.
 	maxDepth = 100
 	// maxQuoted is the most bytes of a pattern that an error repeats.
 	maxQuoted = 1024

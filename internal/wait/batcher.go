@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Gather is a Batcher.Gather for functions that ask a broker.
+// Gather is the recommended value of Batcher.Gather for functions that ask a broker.
 const Gather = time.Millisecond
 
 const (

@@ -253,7 +253,7 @@ func expectOrphans(t TB, log storage.Log, want []storage.Offset, prefixes ...[]b
 	}
 }
 
-// expectScan checks the offsets of the orphans with a prefix from a key on.
+// expectScan calls ScanOrphans with a key prefix and a start key, and compares the offsets of the visited records with want.
 func expectScan(t TB, log storage.Log, want []storage.Offset, prefix, from []byte) {
 	t.Helper()
 	var got []storage.Offset

@@ -122,7 +122,7 @@ func (b *Backend) stop() {
 	b.pump.Wait()
 }
 
-// Log is one shard's log until the shard is opened again.
+// Log is the log of one shard. It stops working when the shard is opened again.
 type Log struct {
 	b       *Backend
 	shard   *shard

@@ -27,7 +27,7 @@ func (b *Backend) ready() bool {
 // Backend that was created by NewManual needs this call.
 func (b *Backend) Sync() { b.deliver() }
 
-// deliver settles one step after the other, and calls the callback after each.
+// deliver makes the queued steps durable one after the other, and calls the log's callback after each.
 func (b *Backend) deliver() {
 	b.delivering.Lock()
 	defer b.delivering.Unlock()

@@ -40,7 +40,8 @@ func (s *shard) hasShrunk() bool {
 	return s.disposed > max(s.b.opts.CleanBytes/16, s.meta.live/2)
 }
 
-// isCleaningUrgent reports whether a queued cleaning has fallen behind the writes, or would free the disk space of a deletion.
+// isCleaningUrgent reports whether the shard's queued cleaning should run without a delay. That is so if the log has grown far
+// beyond the size at which a cleaning is due, or if much of its data was deleted.
 func (s *shard) isCleaningUrgent() bool {
 	if !s.cleanQueued.Load() {
 		return false
@@ -65,7 +66,8 @@ func (b *Backend) cleanLoop() {
 			return
 		}
 		for _, s := range shards {
-			// A rest delays all queued shards, and not only the next one.
+			// Rest between two cleanings, unless any shard needs one urgently. Check all shards, because the rest delays the
+			// whole queue.
 			if time.Now().Before(rested) && !slices.ContainsFunc(b.allShards(), (*shard).isCleaningUrgent) {
 				select {
 				case <-time.After(time.Until(rested)):
@@ -106,8 +108,8 @@ func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) 
 }
 
 // cleanIfRoom is like clean, but stops early while the disk has no room for compactions. It then returns spacefs.ErrPostponed at
-// the first batch that it would have to rewrite. Only a compaction removes the old copy of a batch, so the new copies would use
-// up the disk's reserve.
+// the first batch that it would have to rewrite. A rewrite needs more space at first, because only a compaction removes the old
+// copy of the batch. So rewrites would use up the reserved disk space.
 func (s *shard) cleanIfRoom(forget func(at storage.Offset, key []byte) bool) error {
 	return s.cleanUntil(s.b.opts.Now(), forget, s.b.lacksRoom.Load)
 }
@@ -146,8 +148,8 @@ type expiredRow struct {
 	offset int64
 }
 
-// liveOffsets scans the shard's key table. It returns the sorted offsets of live records below the fold position, and
-// the expired tombstones.
+// liveOffsets scans the shard's key table. It returns the sorted offsets of the records that must stay in the log, and the
+// expired tombstones. It covers only the log below the offset folded, which has been copied to the key table.
 func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(storage.Offset, []byte) bool) (live []int64, expired []expiredRow, err error) {
 	prefix := shardKey(nil, spaceKeys, s.id)
 	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(bytes.Clone(prefix))})
@@ -167,8 +169,8 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(sto
 		if err != nil {
 			return nil, nil, err
 		}
-		// Rows may have been added to the key table during the scan. This cleaning does not touch the part of the log that they
-		// come from.
+		// The key table may have newer rows, for records at or above the offset folded. This cleaning does not touch that part of
+		// the log, so it ignores such offsets.
 		if r.kind == rowCommitted && r.control < int64(folded) {
 			live = append(live, r.control)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// maxExcess is how far the records that are not in the key table yet may exceed their limits, as a multiple of
-// Options.FoldTotalBytes. Above that, commits wait until records have been copied to the key table.
+// maxExcess limits the backlog of records that wait to be copied to the key table. The backlog may exceed its usual limits by
+// maxExcess times Options.FoldTotalBytes. Above that, commits wait until records have been copied.
 const maxExcess = 3
 
 // writeSet contains the records of one shard in a commit.

@@ -186,8 +186,9 @@ func (r *reclaimer) forgetTombstone(storage.Offset, []byte) bool {
 	return true
 }
 
-// mayFlush reports whether L0 has room for another sublevel. Pebble stops all writes if there are too many. A quarter of that
-// limit is reserved for flushes with deleted groups, because their tombstones can shrink a compaction until it fits on the disk.
+// mayFlush reports whether L0 has room for another sublevel, because pebble stops all writes at stopWrites sublevels. Ordinary
+// flushes may use half of that limit. After groups were deleted, a flush may use three quarters, because the tombstones can
+// shrink a compaction until it fits on the disk.
 func (r *reclaimer) mayFlush() bool {
 	sublevels := r.db.Metrics().Levels[0].Sublevels
 	if r.hasDeletions {
@@ -196,7 +197,8 @@ func (r *reclaimer) mayFlush() bool {
 	return sublevels < stopWrites/2
 }
 
-// compactAll compacts all levels into the last one, in ranges that fit into the reserve.
+// compactAll compacts all levels into the last one. It compacts one key range at a time, so that each compaction fits into the
+// reserved disk space.
 func (r *reclaimer) compactAll() error {
 	if !r.mayFlush() {
 		return nil

@@ -15,11 +15,11 @@ const (
 	// maxDeferredOrphans limits the orphans (records without an entity) that wait to be copied to the key table, and so the size
 	// of one fold. Few orphans are ever superseded, so waiting gains little.
 	maxDeferredOrphans = 10_000
-	// minCharge is the least that a deferred step or orphan counts against Options.DeferredBytes. This limits the memory of the
-	// tail indexes, in which each step or orphan takes about a quarter of minCharge.
+	// minCharge is the minimum number of bytes that a deferred step or orphan counts against Options.DeferredBytes. Each of them
+	// takes about a quarter of minCharge in a tailIndex, so this minimum also limits the memory of those indexes.
 	minCharge = 700
-	// Copying a batch to the key table is deferred for one to two times deferralTime. After that, the batch is unlikely to be
-	// superseded.
+	// The copy of a batch to the key table is deferred in the hope that newer records supersede the batch. The delay is between
+	// deferralTime and twice deferralTime. An older batch is unlikely to be superseded.
 	deferralTime = 30 * time.Second
 	// maxDeferredUnits caps Options.DeferredBytes according to the size of the disk, as a multiple of diskspace.Disk.Unit.
 	maxDeferredUnits     = 12
@@ -33,7 +33,7 @@ type weight struct {
 	charged  int64 // counts against Options.DeferredBytes; at least deferred
 }
 
-// totalWeight is the weight of the tails of all shards.
+// totalWeight sums the sizes (see weight) of the batches that are not in the key table yet, over all shards.
 type totalWeight struct{ due, deferred, charged atomic.Int64 }
 
 // weight returns how much the batch counts against the limits. That is its uncompressed size if a fold has to read it, and its
@@ -48,7 +48,7 @@ func (b *tailBatch) weight() weight {
 	return weight{due: int64(b.size - b.deferred), deferred: int64(b.deferred), charged: max(int64(b.deferred), int64(b.names)*minCharge)}
 }
 
-// reweigh updates the sums after the weight of a batch has changed.
+// reweigh updates the total weights of this shard and of all shards, after the weight of one batch has changed from was to is.
 func (x *tailIndex) reweigh(was, is weight) {
 	x.weight.due += is.due - was.due
 	x.weight.deferred += is.deferred - was.deferred
@@ -64,17 +64,18 @@ func (s *shard) tailWeight() weight {
 	return s.tail.weight
 }
 
-// excess returns by how many bytes the records of all shards that are not in the key table yet exceed their limits. A result is
-// negative if there is room.
+// excess compares the size of the records that are not in the key table yet, summed over all shards, with the two limits. Each
+// result is the number of bytes above its limit, and is negative if there is room.
 func (b *Backend) excess() (due, charged int64) {
-	// The limit grows with the deferred bytes, because superseded batches lie between the deferred ones. With a fixed limit, they
-	// would force their live neighbors to be copied to the key table early.
+	// Superseded batches count as due, and they lie between the deferred batches in the log. So the limit for due bytes grows
+	// with the deferred bytes. With a fixed limit, the superseded batches would force the deferred ones to be copied to the key
+	// table early.
 	maxDue := max(b.opts.FoldTotalBytes, b.tails.deferred.Load()/3)
 	return b.tails.due.Load() - maxDue, b.tails.charged.Load() - b.maxCharged()
 }
 
-// maxCharged returns the limit for weight.charged. The limit drops when disk space gets low, so that the rows for all records
-// that are not in the key table yet fit into the disk's reserve. Commits may then have to wait until records are copied there.
+// maxCharged returns the limit for weight.charged. The limit drops when disk space gets low, so that the disk's reserve suffices
+// to copy all waiting records to the key table. With the lower limit, commits may have to wait for such a copy.
 func (b *Backend) maxCharged() int64 {
 	if disk := b.opts.Space; disk.Usage().Level > diskspace.Ample {
 		return min(b.opts.DeferredBytes, lowDiskDeferredUnits*disk.Unit())
@@ -82,14 +83,16 @@ func (b *Backend) maxCharged() int64 {
 	return b.opts.DeferredBytes
 }
 
-// tailsExceed reports whether all tails together exceed one of their limits by more than a number of bytes.
+// tailsExceed reports whether the records that are not in the key table yet, summed over all shards, exceed one of their size
+// limits by more than the given number of bytes.
 func (b *Backend) tailsExceed(by int64) bool {
 	due, charged := b.excess()
 	return max(due, charged) > by
 }
 
-// endOfNextFold returns up to which offset to copy records to the key table, when too many are waiting. If many of them are
-// deferred, it selects only the oldest eighth, where most records are superseded.
+// endOfNextFold returns the offset up to which the log is copied to the key table when too many records are waiting. Normally
+// that is the end of the log. But if a large part of the waiting bytes is deferred, it selects only the oldest eighth of the
+// batches, where most records are already superseded.
 func (s *shard) endOfNextFold() storage.Offset {
 	s.mu.Lock()
 	defer s.mu.Unlock()

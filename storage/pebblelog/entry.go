@@ -46,7 +46,7 @@ func (e *entryEncoder) put(numbers ...int64) {
 // decodedEntry contains the write sets of an entry. They share the memory of the encoded entry.
 type decodedEntry struct {
 	sets []decodedSet
-	// The slices in each write set are subslices of these two.
+	// batches and superseded hold the elements of all write sets. Each set has a subslice of them.
 	batches    []decodedBatch
 	superseded []storage.Offset
 

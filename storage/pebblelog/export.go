@@ -29,7 +29,8 @@ func (b *Backend) Export(visit func(key, value []byte) error, progress func(perc
 		if err != nil {
 			return err
 		}
-		// Pebble shows a batch before it is synced. A crash must not undo a decision that is in an export.
+		// Force a sync, because pebble makes a batch visible before it is synced. Otherwise the export could contain a decision
+		// that a crash then undoes.
 		err = b.Update(true, func(batch *pebble.Batch) error { return batch.LogData(nil, nil) })
 		var prefix [3]byte
 		for ok := iter.First(); ok && err == nil; ok = iter.Next() {

@@ -10,12 +10,13 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// maxFoldChunk is the size of a chunk: the part of a tail that a fold reads into memory and writes as one pebble batch.
-// After a crash, each chunk rewrites the rows of all busy keys. So a typical tail should fit into one chunk.
+// maxFoldChunk limits how many bytes of the log are read into memory and copied to the key table in one pebble batch. After a
+// crash, each such chunk rewrites the rows of all busy keys. So the records that typically wait to be copied should fit into one
+// chunk.
 const maxFoldChunk = 4 << 20
 
-// maxFolds limits the concurrent folds, and so their chunks in memory. After a crash, clients make all shards fold at the same
-// time.
+// maxFolds limits how many shards copy records to the key table at the same time, which bounds the memory for their chunks. After
+// a crash, the clients' requests make all shards start that at once.
 const maxFolds = 4
 
 // queueFold queues a shard for copying its log to the key table if too many records wait for that, in this shard or in all shards
@@ -27,7 +28,8 @@ func (b *Backend) queueFold(s *shard) {
 	}
 }
 
-// foldLoop folds the shards in the queue. While all tails together are too long, it also folds the longest ones.
+// foldLoop copies the recent records of the queued shards to the key table. While too many records wait in all shards together,
+// it also copies those of the shards with the most.
 func (b *Backend) foldLoop() {
 	var shards []*shard
 	for {
@@ -56,8 +58,8 @@ func (b *Backend) shortenTails(excess int64) {
 	}
 }
 
-// longestTail returns the shard to fold next. It picks the limit that is exceeded by more (see Backend.excess), and returns the
-// shard that counts most against it.
+// longestTail returns the shard whose records should be copied to the key table next. Two limits apply to the waiting records
+// (see Backend.excess). longestTail picks the limit that is exceeded by more, and returns the shard that contributes most to it.
 func (b *Backend) longestTail() *shard {
 	var longest *shard
 	var most int64
@@ -131,9 +133,9 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 // wholeTail makes foldForRead fold all durable records.
 func wholeTail() storage.Offset { return math.MaxInt64 }
 
-// foldTail implements foldUpTo. The argument tailBytes estimates the size of the batches. A record counts as superseded only if
-// the step that replaces it is below the offset durable. Otherwise a fold of the whole tail could skip a step, and end before the
-// step that replaces it.
+// foldTail copies the log below the offset to into the key table. The argument tailBytes estimates the size of those batches.
+// foldTail skips a superseded record only if the step that replaces it is below the offset durable. Otherwise it could skip one
+// step, and then stop before the step that replaces it.
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {
@@ -155,7 +157,7 @@ func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {
 	return nil
 }
 
-// foldChunk folds up to maxFoldChunk bytes of the tail, and returns how many.
+// foldChunk copies up to maxFoldChunk bytes of the log to the key table, and returns the number of bytes.
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldChunk(to, durable storage.Offset, tailBytes int64) (size int64, err error) {

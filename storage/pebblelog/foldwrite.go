@@ -183,8 +183,9 @@ type foldBatch struct {
 	live int
 }
 
-// beginBatch adds a batch to its unit. A transaction is live until its marker. It stays live if it began before the
-// chunk, because its earlier records need the marker.
+// beginBatch adds a batch to the fold. The batches of a transaction form one unit, which is kept or deleted as a whole. The unit
+// is kept at least until the transaction's marker is read. If the transaction began before this chunk of the log, the unit is
+// kept even then, because the earlier records need the marker.
 func (f *fold) beginBatch(batch *recordbatch.Batch, size int) {
 	b := foldBatch{base: storage.Offset(batch.BaseOffset), size: int64(size), unit: len(f.batches)}
 	if producer := batch.ProducerID; !batch.Plain() {
@@ -202,7 +203,8 @@ func (f *fold) keepBatch() { f.batches[f.current].live++ }
 
 func (f *fold) isDead(batch int) bool { return f.batches[f.batches[batch].unit].live == 0 }
 
-// deadBytes returns the size of the dead batches in the log.
+// deadBytes returns how many bytes of the log the fold's dead batches take. A batch is dead if none of its records is still
+// needed.
 func (f *fold) deadBytes() (size int64) {
 	for i := range f.batches {
 		if f.isDead(i) {

@@ -126,7 +126,8 @@ func prepareDB(fs vfs.FS, dir string, mustSync bool) error {
 	return nil
 }
 
-// openPebble opens the database for writing, and makes it leave the evidence that the next check needs.
+// openPebble opens the database for writing. It also has each new WAL noted in a file, so that the check at the next start can
+// detect a lost WAL.
 func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	path := b.opts.FS.PathJoin(b.dir, dbFolder)
 	o := b.pebbleOptions()
@@ -142,7 +143,8 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 			return
 		}
 		defer b.opts.Writes.end(b.opts.Writes.begin())
-		// This file is only optional evidence, so it bypasses o.FS: writing it must neither wait for space nor end the backend.
+		// The file that NoteWAL writes is optional. It bypasses o.FS, so that writing it neither waits for disk space nor fails
+		// the backend.
 		if err := pebblecheck.NoteWAL(b.opts.FS, path, uint64(wal.FileNum)); err != nil {
 			b.opts.Logf("note the newest WAL: %v", err)
 		}
@@ -150,8 +152,8 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	if b.db, err = pebble.Open(path, o); err != nil || !isNew {
 		return err
 	}
-	// The first WAL has no sync offsets, because pebble creates it before it raises the format. So flush, which ends that WAL.
-	// Pebble panics if the flush fails, so watchFS must report the failure first.
+	// Pebble creates the first WAL before it raises its format version, so that WAL has no sync offsets. A flush makes pebble
+	// start a new WAL. Pebble panics if the flush fails, so clear b.opening, which lets watchFS report the failure first.
 	b.opening.Store(false)
 	if err := b.db.Flush(); err != nil {
 		return errors.Join(err, b.db.Close())

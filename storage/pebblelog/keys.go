@@ -184,8 +184,8 @@ const (
 	rowPending   = 3
 )
 
-// extra returns the number that is stored after the offset and the timestamp: the distance to the control record, or
-// the producer's epoch. It returns false for the kinds of rows that have neither.
+// extra returns the number that a row stores after its offset and timestamp. For a committed row, that is the distance from its
+// offset to that of the commit marker. For a pending row, it is the producer's epoch. For other rows, extra returns false.
 func (r *row) extra() (int64, bool) {
 	switch r.kind {
 	case rowCommitted:
@@ -269,8 +269,8 @@ type meta struct {
 	folded storage.Offset
 	// index is the version of the Index that assigned the key table's rows.
 	index uint64
-	// written counts the bytes of the log that were folded since the last cleaning. The field live counts the bytes
-	// that were left after that cleaning. Both only decide when to clean again, so they may be inaccurate.
+	// written counts the bytes of the log that were copied to the key table since the log was last cleaned. The field live counts
+	// the bytes that this cleaning left in the log. Both only decide when to clean again, so they may be inaccurate.
 	written, live int64
 }
 

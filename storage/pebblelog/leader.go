@@ -12,8 +12,9 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// fullEntry is the uncompressed size at which a write set or an entry is full. So
-// an entry has at most twice this size, plus one step. It contains at most one write set of each shard.
+// fullEntry is the uncompressed size at which a raft entry accepts no more write sets, and a write set accepts no more steps. A
+// write set holds one shard's new records. So an entry has at most twice this size, plus one step. An entry contains at most one
+// write set of each shard.
 const fullEntry = 1 << 20
 
 // Leader is the storage.Backend of a replica while it leads its quorum. It ends with its term.
@@ -34,7 +35,8 @@ type Leader struct {
 
 var _ storage.Backend = (*Leader)(nil)
 
-// request is a reason to propose an entry: a shard has a write set, or a Log needs a confirmation.
+// request asks the leader to propose a raft entry. Either a shard has new records, or a Log waits for the confirmation that this
+// node still leads.
 type request struct {
 	shard        *shard
 	confirmation durableReport
@@ -149,7 +151,8 @@ func (b *Backend) dropUncommitted() {
 	b.leader.Store(nil)
 }
 
-// proposeLoop is the commitLoop of a quorum. It keeps one entry in flight, so entries grow when the quorum is busy.
+// proposeLoop takes the place of commitLoop on the leader of a quorum. It keeps only one raft entry in flight. New records
+// collect meanwhile, so entries get larger when the quorum is busy.
 func (l *Leader) proposeLoop() {
 	var requests []request
 	var p proposal

@@ -179,8 +179,8 @@ func (l *Log) Entities(visit func(entity []byte, headers []storage.Located, pend
 	return e.visitEntity()
 }
 
-// entityScan collects the headers of one entity after the other. They follow the entity's presence row. Headers without
-// a presence row are tombstones.
+// entityScan collects the header records of each entity during a scan of the key table. An entity begins with its presence row,
+// which says that the entity exists, and its headers follow. Headers without a presence row are tombstones.
 type entityScan struct {
 	shard      *shard
 	visit      func([]byte, []storage.Located, bool) error

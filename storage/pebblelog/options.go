@@ -28,9 +28,9 @@ type Options struct {
 	// outlast a memtable anyway. So the limit for all shards is a third of their size, if that exceeds FoldTotalBytes.
 	FoldBytes, FoldTotalBytes int64
 
-	// DeferredBytes is the total size of batches with live records that may wait beyond FoldBytes and FoldTotalBytes before they
-	// are copied to the key table. Later records can then supersede them first, even if very many entities write in turn. This
-	// saves most writes to the key table, but makes a start after a crash longer. The default is 0.
+	// DeferredBytes lets batches with live records stay out of the key table for longer than FoldBytes and FoldTotalBytes allow.
+	// It limits the total size of these batches. Later records can then supersede them before they are copied, even if very many
+	// entities write in turn. This saves most writes to the key table, but makes a start after a crash longer. The default is 0.
 	DeferredBytes int64
 
 	// CleanBytes is how much a shard's log must grow before it is cleaned again. The default is 4 MiB.

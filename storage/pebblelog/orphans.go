@@ -122,7 +122,8 @@ func (s *shard) readFromTail(iter *pebble.Iterator, wanted []tailOrphan) (record
 	return records, nil
 }
 
-// visitOrphans visits the live orphans with a prefix, from a key on. The records in recent replace the rows of their keys.
+// visitOrphans visits the orphans whose keys have a prefix, starting at the key first. It skips tombstones. If a key is both in
+// recent and in the key table, the record in recent wins.
 func (s *shard) visitOrphans(iter *pebble.Iterator, prefix, first []byte, recent []storage.Located, visit func(storage.Offset, storage.Record) error) error {
 	i, _ := slices.BinarySearchFunc(recent, first, func(r storage.Located, key []byte) int { return bytes.Compare(r.Key, key) })
 	low := rowKey(nil, s.id, nil, storage.Orphan, prefix)

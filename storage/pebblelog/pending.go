@@ -122,8 +122,8 @@ func (f *fold) addPending(producer int64, key []byte, r row) {
 	f.addEntity(p)
 }
 
-// addEntity adds a pending record's entity to f.entities, because the entity may have got its first live record, or lost its last
-// one.
+// addEntity adds the group or transactional id of a pending record to f.entities. A change of the pending record may have given
+// that entity its first live record, or removed its last one.
 func (f *fold) addEntity(p *pendingRow) {
 	if p.class == storage.Orphan {
 		return

@@ -11,7 +11,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// Read implements storage.Log. Folds and cleanings can run at the same time, because pebble's iterator is a snapshot.
+// Read implements storage.Log. It reads from a snapshot, so other goroutines may copy records to the key table or clean the log
+// meanwhile.
 func (l *Log) Read(from storage.Offset, visit func(storage.Offset, storage.Record) error) error {
 	done, err := l.beginUse("read")
 	if err != nil {
@@ -82,7 +83,8 @@ func (l *Log) ScanEntities(entities []string, visit func(entity int, at storage.
 	return l.scan(entities, []byte{regionHeaders, regionBodies}, visit)
 }
 
-// scan folds the entities' part of the tail, and reads each region in key order, with one iterator.
+// scan first copies the log's recent records of the entities to the key table. It then reads each region of that table in key
+// order, with one iterator.
 func (l *Log) scan(entities []string, regions []byte, visit func(int, storage.Offset, storage.Record) bool) error {
 	done, err := l.beginUse("scan")
 	if err != nil {

@@ -22,8 +22,9 @@ func sumOf(key []byte) keySum { return keySum(maphash.Bytes(keySeed, key)) }
 func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offset) {
 	key := sumOf(r.Key)
 	b.live++
-	// A fold must never skip a tombstone, because it also deletes pending records. So its key is not added to the sum. If another
-	// record claims to replace the tombstone, the sum no longer matches, and nothing is skipped.
+	// A fold must never skip a tombstone, even a replaced one, because a tombstone also deletes pending records. So the
+	// tombstone's key is not added to liveKeys. If a later record claims to replace the tombstone, liveKeys no longer matches the
+	// batch, and the fold skips none of its records.
 	if r.Value != nil {
 		b.liveKeys += key
 	}
@@ -72,8 +73,8 @@ type skips struct {
 	records offsetSet
 }
 
-// copySkips stores in into which records a fold may skip: those below the offset named to, if their replacements are durable. It
-// reuses the memory of into.
+// copySkips fills the argument into with the records that a fold may skip. These are the records below the offset to that were
+// replaced by a durable later record. It reuses the memory that into already has.
 func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.batches = into.batches[:0]
 	n, _ := x.search(to)

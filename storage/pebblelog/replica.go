@@ -15,8 +15,8 @@ import (
 // ReplicaSpace is the first byte of the keys that belong to package raftlog. They share pebble's WAL with the records.
 const ReplicaSpace = 'r'
 
-// becomeReplica marks the folder as a replica. If the folder is a checkpoint, it still has the votes and entries of the
-// node that took it. They are deleted first.
+// becomeReplica marks the folder as a replica. If the folder is a checkpoint, it still has the raft votes and entries of the node
+// that took the checkpoint. becomeReplica deletes those first.
 func (b *Backend) becomeReplica() error {
 	if err := b.db.DeleteRange([]byte{ReplicaSpace}, []byte{ReplicaSpace + 1}, pebble.Sync); err != nil {
 		return fmt.Errorf("storage: prepare %s for a quorum: %w", b.dir, err)
@@ -55,7 +55,7 @@ func ViewFolder(fs vfs.FS, dir string, view func(pebble.Reader) error) error {
 	return errors.Join(view(db), db.Close(), b.err())
 }
 
-// Update changes keys of ReplicaSpace atomically. Any error ends the backend.
+// Update changes keys of ReplicaSpace atomically. After any error, the backend has failed for good.
 func (b *Backend) Update(sync bool, fill func(*pebble.Batch) error) error {
 	if !b.beginUse() {
 		return storage.ErrClosed
@@ -86,10 +86,10 @@ func (b *Backend) HasRecords() (found bool, err error) {
 	return found, err
 }
 
-// Apply writes the write sets of a committed entry, without a sync. The function fill adds keys of ReplicaSpace to the
-// same pebble batch. Any error ends the backend.
+// Apply writes the write sets of a committed raft entry, without a sync. The function fill adds keys of ReplicaSpace to the same
+// pebble batch. After any error, the backend has failed for good.
 //
-// REQUIRES: no other Apply, Lead or Close is running. The Leader was deposed unless it proposed these sets.
+// REQUIRES: no other Apply, Lead or Close is running. If there is a Leader, it has either proposed these sets or been deposed.
 func (b *Backend) Apply(sets []byte, fill func(*pebble.Batch) error) error {
 	var p *proposal
 	l := b.leader.Load()
@@ -139,8 +139,8 @@ func (b *Backend) putSets(batch *pebble.Batch, sets []byte) error {
 	return nil
 }
 
-// applied adds a write set to the shard's tailIndex, and makes it visible. On the leader, the index already has the batches, but
-// not their sizes.
+// applied adds a write set to the shard's tailIndex, and makes its records visible to readers. On the leader, the index already
+// lists the batches of the write set, and only their sizes are added.
 func (s *shard) applied(w *decodedSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,7 +27,8 @@ type Restoration struct {
 	fs      vfs.FS
 	dir     string
 	release func() error
-	// keepsStaged means that the staged folder must outlast Close, because it keeps Open from creating an empty log.
+	// keepsStaged means that Close must not delete the staged folder while the data folder is missing. The staged folder tells
+	// Open that a restore is unfinished. Without it, Open would create an empty log.
 	keepsStaged bool
 	isComplete  bool   // see Continue
 	keepAs      string // see KeepReplaced
@@ -85,10 +86,10 @@ func (r *Restoration) Options() Options {
 	}}
 }
 
-// Copy stages a copy of a checkpoint or of a closed data folder. It reports whether that is the folder of a replica.
+// Copy stages a copy of a checkpoint or of a closed data folder. It reports whether the source is the folder of a replica.
 //
-// Copy accepts the folder of a single node even if it has lost its last writes, like any backup. It refuses such a folder of a
-// replica, because another replica can have those writes.
+// The source may have lost its last writes. If it belongs to a single node, Copy accepts it anyway, as it would accept any
+// backup. If it belongs to a replica, Copy refuses it, because another replica may still have those writes.
 func (r *Restoration) Copy(from string) (isReplica bool, err error) {
 	if err := checkCheckpoint(r.fs, from); err != nil {
 		return false, err
@@ -114,9 +115,9 @@ func (r *Restoration) MarkAlone() error {
 	return finishFormat(r.fs, r.Staged())
 }
 
-// Continue declares that the staged folder has all records of the data folder. It reports whether these are known to include all
-// acknowledged records. If so, Commit does not mark the folder as restored. The result is false for a replica, for a folder that
-// has lost its last writes, and for one that is still marked from an earlier restore.
+// Continue declares that the staged folder has all records of the data folder that it replaces. It reports whether the data
+// folder is known to have all acknowledged records. If so, Commit does not mark the new folder as restored. The result is false
+// for a replica, for a folder that has lost its last writes, and for one that is still marked from an earlier restore.
 func (r *Restoration) Continue() (isComplete bool) {
 	format, err := readFormat(r.fs, r.dir)
 	if err == nil {

@@ -39,7 +39,7 @@ type shard struct {
 	writeSet      []*recordbatch.Builder // no batch is empty
 	writeSetLog   *Log                   // the Log that appended the records
 	writeSetBegan time.Time              // when the first record was appended
-	// fullSets are earlier write sets that wait for their own entries. Only a quorum has them.
+	// fullSets are earlier write sets that each wait for a raft entry of their own. They occur only in a quorum.
 	fullSets []writeSet
 
 	foldQueued  atomic.Bool
@@ -105,8 +105,8 @@ func (s *shard) load() error {
 	s.durable.Store(int64(end))
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	// These records are not counted in Backend.tails. Otherwise foldLoop would work on this shard too, and would end the process
-	// if the shard is unreadable.
+	// Copy the rest of the log to the key table here, without counting it in Backend.tails. If it were counted, foldLoop would
+	// work on this shard too, and would end the process if the shard is unreadable.
 	if err := s.foldTail(end, end, tailBytes); err != nil {
 		return err
 	}
@@ -133,9 +133,9 @@ func (s *shard) loadMeta() error {
 	return nil
 }
 
-// findEnd returns the end of the log, and the uncompressed size of the tail. Cleaning only removes batches below the
-// fold position, so the tail has no gaps. If there is a gap, one of pebble's files is missing, which pebble does not
-// notice.
+// findEnd returns the end of the log, and the uncompressed size of its tail: the part that is not in the key table yet. Cleaning
+// never removes batches of the tail, so the tail has no gaps. A gap means that one of pebble's files is missing, which pebble
+// itself does not notice.
 func (s *shard) findEnd() (end storage.Offset, tailBytes int64, err error) {
 	iter, err := s.logIter(s.meta.folded)
 	if err != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// tailIndex describes the tail of a shard's log: the records that are not folded yet. It contains the batches and the
-// entities of the tail. Load uses it to find out whether it must fold before it reads an entity. A fold uses it to skip
-// superseded records.
+// tailIndex describes the tail of a shard's log: the records that are not yet folded, which means copied to the key table. It
+// lists the batches and the entities in the tail. Load uses it to find out whether it must fold before it reads an entity. A fold
+// uses it to skip superseded records.
 //
 // Guarded by shard.mu.
 type tailIndex struct {
@@ -94,8 +94,9 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 	}
 }
 
-// committed sets the sizes of a batch after its commit. At most mostDeferred of its bytes count as deferred. Before this call the
-// batch counts against no limit, because no fold could remove it.
+// committed records the sizes of a batch after the batch was committed. For at most mostDeferred of its bytes, the copy to the
+// key table may be deferred. Before this call, the batch counts against no size limit, because it could not be copied to the key
+// table yet.
 func (x *tailIndex) committed(base storage.Offset, records, size, stored int32, mostDeferred int64) {
 	b := &x.batches[len(x.batches)-1]
 	if b.base != base {
@@ -139,8 +140,8 @@ func (x *tailIndex) search(base storage.Offset) (int, bool) {
 	return slices.BinarySearchFunc(x.batches, base, func(b tailBatch, base storage.Offset) int { return cmp.Compare(b.base, base) })
 }
 
-// dropUncommitted forgets the steps from an offset on. The records that these steps have replaced are live again. It
-// also forgets all entities, so the tail must be folded before the next Load.
+// dropUncommitted forgets the steps at or after the offset from. The records that these steps have replaced are live again. It
+// also forgets which entities have records in the tail, so the whole tail must be copied to the key table before the next Load.
 func (x *tailIndex) dropUncommitted(from storage.Offset) {
 	n, _ := x.search(from)
 	x.batches = x.batches[:n] // the others have no weight yet

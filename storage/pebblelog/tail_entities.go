@@ -7,8 +7,9 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// tailEntities finds each entity's last batch among those that are not in the key table yet. It keeps only the hashes of the
-// entities' ids. If two collide, a load copies more to the key table than it needs. The zero value is empty.
+// tailEntities finds the last batch of each group or transactional id, among the batches that have not been copied to the key
+// table yet. It stores only hashes of the ids. A collision is harmless: a load then copies more batches than it needs. The zero
+// value is empty.
 type tailEntities struct {
 	latest map[uint64]storage.Offset
 	// added holds new entries in log order. The next lookup moves them to the map latest. Lookups are rare, and a write to a

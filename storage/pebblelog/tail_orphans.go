@@ -63,7 +63,8 @@ func (x *tailIndex) orphansIn(keys orphanKeys) iter.Seq[*tailOrphan] {
 	}
 }
 
-// endOfOrphans returns the offset after the last selected orphan, or 0 if the tail has none.
+// endOfOrphans returns the offset after the last record of the selected keys. It considers only the records that are not in the
+// key table yet, and returns 0 if there are none.
 func (x *tailIndex) endOfOrphans(keys orphanKeys) (end storage.Offset) {
 	for o := range x.orphansIn(keys) {
 		end = max(end, o.lastOffset+1)
@@ -77,14 +78,16 @@ const (
 	maxTailRead = 4 << 20
 	// minTailRead is the least that one orphan counts against maxTailRead, because each may need a seek.
 	minTailRead = 1 << 10
-	// readsPerFold is about how many times the records that are not in the key table yet can be decompressed, for the cost of
-	// copying them there once.
+	// readsPerFold is a ratio of costs. Copying records from the log to the key table costs about readsPerFold times as much as
+	// decompressing them once.
 	readsPerFold = 16
-	// cheapBatch is the uncompressed size up to which a batch costs little more than the rest of a read.
+	// cheapBatch is the largest uncompressed size of a batch that is cheap to decompress. Such a batch adds little to the cost of
+	// a read.
 	cheapBatch = 16 << 10
 )
 
-// noteRead counts a batch from which a read has taken orphans.
+// noteRead adds the size of a batch to readBytes, after the batch was decompressed to read orphans from it. It ignores small
+// batches.
 func (x *tailIndex) noteRead(size int) {
 	if size > cheapBatch {
 		x.readBytes += int64(size)
@@ -101,7 +104,8 @@ func (x *tailIndex) needsFoldAfterReads() bool {
 	return true
 }
 
-// durableOrphans returns the latest durable record of each selected key, unless the read needs a fold.
+// durableOrphans finds the latest durable record of each selected key in the part of the log that is not in the key table yet. If
+// needsFold is true, the caller must first copy that part to the key table, and read the records from there.
 func (x *tailIndex) durableOrphans(keys orphanKeys, durable storage.Offset) (found []tailOrphan, needsFold bool) {
 	var size int64
 	for o := range x.orphansIn(keys) {

@@ -40,8 +40,8 @@ func (r *Replica) advanceWith(sendsEmptyAppends bool) {
 	}
 }
 
-// observeState follows changes of the role and the term. It runs before messages are sent, so a leader's lease has ended
-// before the leader votes for another node.
+// observeState reacts to changes of this node's role and term. It runs before raft's messages are sent. So a former leader gives
+// up its lease before its vote for another node goes out.
 func (r *Replica) observeState(ready *raft.Ready) {
 	term := max(r.term, ready.HardState.GetTerm())
 	if ready.SoftState == nil && term == r.term {
@@ -96,15 +96,16 @@ func (r *Replica) receive(m *pb.Message, n *note) error {
 	return nil
 }
 
-// following is what this node has heard from leaders.
+// following holds the information that this node has received from leaders as a follower.
 type following struct {
 	heardAt instant
 	ledAt   instant         // when this node last led; its own term is no pause
 	pause   longestDelay    // between two messages
 	space   diskspace.Level // of the leader and its majority
-	// committed and cut are from the latest heartbeat.
+	// committed is the leader's commit index. cut is the index up to which the leader knows that the members have the log. Both
+	// come from the latest heartbeat.
 	committed, cut uint64
-	// stamp is from the heartbeat that is being answered.
+	// stamp is the leader's clock in the heartbeat that this node is answering. The response repeats it.
 	stamp uint64
 	// catchUpTo is the first commit index that this process has heard from a leader.
 	catchUpTo uint64
@@ -128,7 +129,8 @@ func (r *Replica) receiveFromLeader(m *pb.Message, n *note) error {
 			}
 		}
 	}
-	// Entries stay in memory until they are applied. The leader sends dropped ones again after a heartbeat.
+	// Drop new entries if there is no room for them, because entries stay in memory until they are applied. The leader sends the
+	// dropped ones again after a heartbeat.
 	if m.GetType() != pb.MsgApp || r.applies.backlog < r.o.maxBacklog && r.hasRoomForEntries() {
 		r.step(m)
 	}

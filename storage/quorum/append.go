@@ -38,8 +38,9 @@ func (q *appendQueue) add(w write) {
 	q.wake.send()
 }
 
-// queueAppend handles raft's MsgStorageAppend. A new commit index alone is not written. It is stored with the next entry,
-// so a node that has a change of the membership on disk also knows that the previous change is committed.
+// queueAppend handles raft's MsgStorageAppend. If only the commit index has changed, it writes nothing, and the index is stored
+// with the next entry. So whenever a node has a membership change on disk, its stored commit index covers the previous membership
+// change.
 func (r *Replica) queueAppend(m *pb.Message, mustSync bool) {
 	q := &r.appends
 	if m.Term != nil {
@@ -139,7 +140,8 @@ func (r *Replica) completeWrites(writes []write) error {
 	return nil
 }
 
-// supersedesAck reports whether both lists begin with an acknowledgement, and the one in later also covers the one in earlier.
+// supersedesAck reports whether both lists of messages begin with an acknowledgement, and whether the acknowledgement in later
+// makes the one in earlier redundant.
 func supersedesAck(later, earlier []*pb.Message) bool {
 	return len(later) > 0 && len(earlier) > 0 && isAck(later[0]) && isAck(earlier[0]) && later[0].GetTo() == earlier[0].GetTo() &&
 		later[0].GetTerm() == earlier[0].GetTerm() && later[0].GetIndex() >= earlier[0].GetIndex()

@@ -31,8 +31,8 @@ func (r *Replica) isMajority(meets func(id uint64) bool) bool {
 	}) > 0
 }
 
-// hasWrongClock reports whether a member's clock is far ahead of a majority, or far behind one. Unknown clocks do not count.
-// So the middle one of the known clocks is never wrong.
+// hasWrongClock reports whether a member's clock is far ahead of the clocks of a majority of the voters, or far behind them. A
+// voter whose clock is unknown does not count towards that majority. So the median of the known clocks is never judged wrong.
 func (r *Replica) hasWrongClock(l *leadership, id uint64) bool {
 	own, isKnown := r.clockOf(l, id)
 	differs := func(sign time.Duration) bool {
@@ -60,8 +60,8 @@ func (r *Replica) isClockConfirmed(l *leadership) bool {
 	})
 }
 
-// judgeOwnClock decides whether the leader's own clock is wrong. While too few voters have answered to decide that, it keeps the
-// previous leader's verdict.
+// judgeOwnClock decides whether this leader's own clock is wrong. Until enough voters have answered, it keeps the verdict that
+// the previous leader reached about this node's clock.
 func (r *Replica) judgeOwnClock(l *leadership) {
 	if r.hasWrongClock(l, r.id) {
 		r.election.hasWrongClock = true
@@ -70,8 +70,8 @@ func (r *Replica) judgeOwnClock(l *leadership) {
 	}
 }
 
-// awaitClock delays a new leader before it serves, so that it can hand over if its clock is wrong. With a clock that is ahead, it
-// would abort all open transactions. awaitClock unlocks r.mu while it waits.
+// awaitClock makes a new leader wait for a majority to confirm its clock before it serves, so that it can hand over if the clock
+// is wrong. A leader whose clock is ahead would abort all open transactions as timed out. awaitClock unlocks r.mu while it waits.
 func (r *Replica) awaitClock(l *leadership) {
 	ctx, cancel := context.WithTimeout(r.ctx, clockPatience)
 	defer cancel()

@@ -40,7 +40,8 @@ type hello struct {
 	ID        uint64 `json:"id"`
 	Member    Member `json:"member"`
 	WantsVote bool   `json:"wantsVote,omitempty"`
-	// HasServices is always true, and only 0.7.0 reads it. Without it, that release would not use purposeService.
+	// HasServices is always true. Only nodes of release 0.7.0 read it. If it were missing, they would not open connections with
+	// purposeService.
 	HasServices bool `json:"hasServices,omitempty"`
 	// Leader is the address of the leader, if the sender follows one.
 	Leader string `json:"leader,omitempty"`
@@ -176,7 +177,8 @@ func (r *Replica) connect(ctx context.Context, address string, in intent) (net.C
 	return c, reply, nil
 }
 
-// greet opens a connection and exchanges hellos. It asks for this node's hello only when it can send it.
+// greet opens a connection and exchanges hello frames. It calls own for this node's hello only after the connection is open, just
+// before it sends that hello.
 func (o *Options) greet(ctx context.Context, address string, own func() *hello) (net.Conn, *hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.RequestTimeout)
 	defer cancel()

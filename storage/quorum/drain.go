@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// drain calls Options.Drain if a handover to a node is possible. It unlocks r.mu meanwhile, and leaves at least half of the
-// context's time for the handover.
+// drain calls Options.Drain before the leadership is handed over to a node. It does nothing if that handover is not possible. It
+// unlocks r.mu during the call, and leaves at least half of the time until the context's deadline for the handover itself.
 func (r *Replica) drain(ctx context.Context, node int32) (resume func()) {
 	if r.o.Drain == nil || r.leading == nil {
 		return func() {}

@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 )
 
-// maxPromise is the longest promise that a lease may rely on. A node that starts has forgotten its last promise, and
-// its settings may have changed. So it waits for maxPromise before it votes. No release may lower the value.
+// maxPromise limits how long the leader's lease may rely on a node's promise not to vote. A node that restarts has forgotten its
+// last promise, and its settings may have changed. So it waits for maxPromise before it votes. No release may lower the value.
 const maxPromise = 500 * time.Millisecond
 
 // transferVote is the context of raft's vote requests after a handover.
@@ -20,14 +20,15 @@ type election struct {
 	// promisedUntil is the time before which this node votes for no one, not even for itself. campaignAt is when it starts an
 	// election.
 	promisedUntil, campaignAt instant
-	// attempts counts this node's elections since it last knew a leader, and total since it started.
+	// attempts counts the elections that this node has started since it last knew a leader. total counts those since the node
+	// started.
 	attempts, total uint64
 	// takeOver holds the leader's handover request until this node has applied all committed entries.
 	takeOver *pb.Message
 	// hasWrongClock means that the latest leader has found this node's wall clock to be wrong.
 	hasWrongClock bool
 	streak        streak
-	// hasYielded means that this node has given up the leadership in one of the recent handovers that streak counts.
+	// hasYielded means that this node was the old leader in one of the recent handovers. The field streak counts these handovers.
 	hasYielded bool
 }
 
@@ -38,7 +39,7 @@ func (r *Replica) delayFirstElection() {
 	}
 }
 
-// promise keeps this node out of elections for one fetch timeout.
+// promise keeps this node from voting and from campaigning for the next Options.FetchTimeout.
 func (r *Replica) promise() {
 	e := &r.election
 	e.promisedUntil = max(e.promisedUntil, r.now()+r.o.FetchTimeout)
@@ -96,12 +97,14 @@ func (r *Replica) tick() time.Duration {
 }
 
 func (r *Replica) mayLead() bool {
-	// A recovering node needs the votes of other nodes. See trustedVotes.
+	// A node that is recovering its log must not elect itself alone. It may lead only with the votes of other nodes: see
+	// trustedVotes.
 	needsVotes := len(r.members.Voters) > 1 || r.members.isJoint()
 	return r.members.hasVote(r.id) && !r.isRetired && (needsVotes || !r.recovery.isActive)
 }
 
-// takeOver starts the election of a handover. Raft refuses it while a change of the membership is not applied.
+// takeOver starts an election if the leader has asked this node to take over. It waits until all committed entries are applied,
+// because raft does not campaign while a membership change is unapplied.
 func (r *Replica) takeOver() {
 	if m := r.election.takeOver; m != nil && r.log.applied >= r.log.committed {
 		r.election.takeOver = nil
@@ -111,15 +114,15 @@ func (r *Replica) takeOver() {
 	}
 }
 
-// learnChange commits a pending change of the membership if another node has applied it. Raft learns this only from a
-// leader. But nodes that disagree about the voters may never elect one: a node that considers itself an observer does not
-// campaign, and refuses its vote if it has the longest log.
+// learnChange commits a pending membership change if another node has applied it. Normally raft learns of a commit only from a
+// leader. But nodes that disagree about the voters may never elect a leader. A node that still considers itself an observer does
+// not campaign. If it has the longest log, it also refuses to vote for the others.
 func (r *Replica) learnChange(n *note) {
 	isNews := r.log.committed < r.log.lastChange && r.log.lastChange <= n.applied
 	hasEntry := r.appends.isIdle() && n.appliedTerm != 0 && r.log.termOf(n.applied) == n.appliedTerm
 	if isNews && hasEntry && r.leading == nil && r.now() >= r.election.promisedUntil {
-		// This made-up heartbeat has no sender. It carries the other node's term, because the leaders of earlier terms may lack
-		// the entry.
+		// Make raft commit the change by passing it a made-up heartbeat without a sender. The heartbeat carries the term of the
+		// node that has applied the change, because the leaders of earlier terms may lack that entry.
 		r.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), Term: new(max(r.term, n.term)), Commit: new(n.applied)})
 		r.advance()
 	}

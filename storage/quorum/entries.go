@@ -13,9 +13,11 @@ import (
 // entryLog is raft's view of the log: a copy in memory of all durable entries, so raft never waits for the disk.
 type entryLog struct {
 	*raft.MemoryStorage
-	// last includes entries that are not durable yet. lastChange is the latest entry that changes the membership.
+	// last is the index of the last entry, even if that is not durable yet. lastChange is the index of the latest entry that
+	// changes the membership.
 	last, lastChange, committed, applied uint64
-	// retained is the size of the applied entries. truncateAt is the size at which the next truncation is tried.
+	// retained is the size in bytes of the applied entries that the log still has. The next truncation is tried when retained
+	// reaches truncateAt.
 	retained, truncateAt int64
 }
 
@@ -97,8 +99,9 @@ func (l *entryLog) observe(ready *raft.Ready) {
 	}
 }
 
-// truncate drops the applied entries that all members have, and those beyond Options.RetainBytes. It returns the last dropped
-// position, or zero. Dropping entries early means that pebble never writes them to a table.
+// truncate drops the applied entries that all members have stored. It drops further applied entries while their total size
+// exceeds Options.RetainBytes. It returns the position of the last dropped entry, or zero. If entries are dropped early, pebble
+// never has to write them to a table.
 func (r *Replica) truncate() (through raftlog.Position, err error) {
 	l := &r.log
 	first, _ := l.FirstIndex()

@@ -11,16 +11,18 @@ const (
 	// A disk is slow if its writes take longer than slowWrite, and slowFactor times as long as those of another node.
 	slowWrite  = 250 * time.Millisecond
 	slowFactor = 4
-	// maxPatience is longer than the time in which all nodes notice that a broker has stopped or is back.
+	// maxPatience is the longest time that a leader waits before it hands over to a fitter node. It is longer than all nodes need
+	// to notice that a broker has stopped or is back.
 	maxPatience = 10 * time.Second
-	// outageGrace is the time that the leader gets to reconnect to a broker after an outage that has also hit its possible
-	// successor.
+	// outageGrace applies after both the leader and a follower were cut off from the brokers. The leader gets this much time to
+	// reconnect before that follower may replace it.
 	outageGrace = 5 * time.Second
 )
 
 // Reach tells which brokers a node can use, and whether clients can find it.
 type Reach struct {
-	// HasBroker means that a sidecar's broker responds, or any broker of a gateway.
+	// HasBroker means that the node reaches a broker. For a sidecar, that must be its own broker. For a gateway, any broker
+	// counts.
 	HasBroker bool
 	// IsStopping means that a sidecar's broker seems to shut down.
 	IsStopping bool
@@ -45,7 +47,7 @@ func (r *Replica) SetReach(byNode map[int32]Reach) {
 type fitness struct {
 	Reach
 	isFull, isStalled, hasWrongClock bool
-	// writeTime is the longest of its latest writes, or 0 if that is unknown.
+	// writeTime is the duration of the slowest of the node's latest disk writes, or 0 if that is unknown.
 	writeTime time.Duration
 }
 
@@ -56,7 +58,7 @@ type defect struct {
 	reason string
 	// patience is how long the other node must be fitter before a leader hands over.
 	patience time.Duration
-	// mayFinishWrites means that the leader can complete its writes in flight first.
+	// mayFinishWrites means that a leader with this defect may complete its writes in flight before it hands over.
 	mayFinishWrites bool
 }
 
@@ -72,8 +74,8 @@ var (
 	slowDisk          = &defect{index: 8, reason: "its disk is slow", patience: maxPatience}
 )
 
-// defectBeside returns why a node is less fit to lead than another one, or nil. Only the gravest difference counts, so the
-// leadership cannot go round in a circle.
+// defectBeside returns why the node f is less fit to lead than the other node, or nil. Only the most serious difference counts,
+// so that nodes cannot keep passing the leadership around in a circle.
 func (f fitness) defectBeside(other fitness) *defect {
 	isSlower := f.writeTime > slowFactor*other.writeTime
 	knowsMissed := f.HasBroker && f.Missed != nil && other.Missed != nil
@@ -144,8 +146,9 @@ func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
 		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
 }
 
-// isFittest reports whether a follower is the best successor. A fitter rival counts only if it keeps up with the log, or if this
-// follower's clock is wrong and the rival's is right.
+// isFittest reports whether a follower is the best choice for the next leader. Another voter beats it only if that voter is
+// fitter, and also keeps up with the log. If the follower has a wrong clock and the other voter does not, the other voter need
+// not keep up.
 func (r *Replica) isFittest(l *leadership, id uint64) bool {
 	own := r.fitnessOf(l, id)
 	return !slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
@@ -159,7 +162,7 @@ func (r *Replica) isFittest(l *leadership, id uint64) bool {
 
 func (r *Replica) keepsUp(f *follower) bool { return r.isRecent(f.caughtUpAt, r.o.FetchTimeout) }
 
-// advantage tracks for how long a follower has been fitter than the leader.
+// advantage tracks how long a follower has been better suited to lead than the leader.
 type advantage struct {
 	defect *defect // of the leader, or nil
 	// since is when the leader's current defect began. anySince is when the leader last had no defect at all.

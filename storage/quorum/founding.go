@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// foundersTimeout is how long the first election waits for all first voters. A missing one may have the log.
+	// foundersTimeout is how long the first election waits for all initial voters to answer. It waits because a missing voter may
+	// have the log of an existing quorum.
 	foundersTimeout = 8 * time.Second
 	// searchInterval is how often a leader looks for another quorum at the bootstrap addresses.
 	searchInterval = time.Second
@@ -37,7 +38,8 @@ type founding struct {
 	hasSearched bool
 }
 
-// newOrigin returns a name for a new log. The time is part of the name, because older leaders drop unknown fields.
+// newOrigin returns a name that identifies a new log. The founding time is part of the name, and not a field of its own, because
+// leaders of older releases drop unknown fields.
 func newOrigin() string { return time.Now().UTC().Format(originTime) + "/" + rand.Text() }
 
 // foundedAt returns the timestamp in a value of roster.Origin. It is "" for the quorums of older releases.
@@ -65,8 +67,8 @@ func (m *membership) countRegisteredVoters() (count int) {
 	return count
 }
 
-// meet learns about another node's log from its hello. It returns an error if that node belongs to a second quorum to which this
-// node's quorum must give way.
+// meet records whether another node has a log, from that node's hello message. It returns an error if that node belongs to a
+// second quorum with the same cluster id, and this node's quorum must give way.
 func (r *Replica) meet(h *hello) error {
 	if h.ClusterID != r.o.ClusterID {
 		return nil
@@ -90,7 +92,8 @@ func (r *Replica) yieldsTo(h *hello) bool {
 	return isLarger && foundedAt(h.Origin) <= foundedAt(r.members.Origin)
 }
 
-// mayElect reports whether this node may support a candidate, including itself, whose log ends at an index.
+// mayElect reports whether this node may vote for a candidate whose log ends at the index last. The candidate may be this node
+// itself.
 func (r *Replica) mayElect(last uint64) bool {
 	if len(r.members.Voters) == 1 && r.members.isVoter(r.id) && !r.founding.hasSearched {
 		return false
@@ -120,7 +123,8 @@ func (r *Replica) checkFounders() error {
 	return nil
 }
 
-// searchLoop exchanges hellos with the bootstrap addresses at the start, and later with those that are not members.
+// searchLoop exchanges hello messages with all bootstrap addresses at the start. Later it repeats that only with the addresses
+// that do not belong to members.
 func (r *Replica) searchLoop() {
 	for ok := true; ok; ok = wait(r.ctx, time.After(searchInterval)) {
 		var calls sync.WaitGroup

@@ -119,8 +119,8 @@ func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bo
 	return to, isPossible
 }
 
-// handOver ends the term and asks a voter to start an election at once. Voters break their promises for that election,
-// so the lease must end first, and must not resume if the election is late.
+// handOver ends the term and asks a voter to start an election at once. In that election, voters ignore their promise not to
+// vote, on which the leader's lease relies. So the lease must end first, and must not resume if the election is late.
 func (r *Replica) handOver(to uint64, reason string) {
 	term := r.term
 	if d := r.leading.yieldsFor; d != nil {

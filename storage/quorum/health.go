@@ -58,8 +58,9 @@ func (h Health) Warnings() (all []string) {
 	return all
 }
 
-// clockOffset returns the smallest offset that explains the clock in a heartbeat's response. The follower has read its
-// clock at some time during the round trip, so a delay never looks like an offset.
+// clockOffset estimates how far a follower's wall clock is ahead of the leader's, from the time in a heartbeat response. The
+// follower has read its clock at an unknown moment of the round trip, so a range of offsets is possible. clockOffset returns the
+// one closest to zero, so that a network delay never looks like an offset.
 func (r *Replica) clockOffset(n *note) time.Duration {
 	lowest := time.UnixMicro(int64(n.clock)).Sub(r.o.wallClock())
 	roundTrip := r.now() - instant(n.stamp)
@@ -95,7 +96,8 @@ func (r *Replica) healthOf(id uint64, m Member) Health {
 	return h
 }
 
-// healthLoop logs the problems of all members on the leader, and a follower's differing settings on that follower.
+// healthLoop periodically logs warnings. The leader logs the problems of all members. A follower logs only the settings in which
+// it differs from the leader.
 func (r *Replica) healthLoop() {
 	report := func(m Member, h Health) {
 		for _, warning := range h.Warnings() {

@@ -18,14 +18,14 @@ import (
 type leadership struct {
 	term      uint64
 	electedAt instant
-	// first is the index of the term's first entry. isReady means that it is applied.
+	// first is the index of the term's first entry. isReady means that this entry has been applied.
 	first   uint64
 	isReady bool
 	backend *raftlog.Term // nil until leadLoop has opened it
 	ended   chan struct{}
 
 	followers map[uint64]*follower // all other members
-	// leaseUntil is an instant. It is read without r.mu.
+	// leaseUntil is the end of the leader's lease, as a value of the type instant. It is read without r.mu.
 	leaseUntil atomic.Int64
 	// majoritySilentAt is when the leader resigns, unless more responses arrive.
 	majoritySilentAt instant
@@ -46,14 +46,15 @@ type follower struct {
 	trackedAt, heardAt, caughtUpAt, leaseUntil instant
 	removedAt                                  instant
 	match                                      uint64
-	// target is the commit index from the time targetAt. A follower that reaches it counts as caught up as of that time. This is
-	// needed because under load a follower never reaches the current commit index.
+	// target is the value that the commit index had at the time targetAt. When the follower reaches target, it counts as having
+	// been caught up at targetAt. The current commit index cannot serve as the goal, because a follower under load never reaches
+	// it.
 	target   uint64
 	targetAt instant
 	flags    uint64 // from its latest note
 	space    diskspace.Level
-	// isGettingSnapshot is true during the transfer. The follower needs the entries after snapshotIndex until it has
-	// caught up.
+	// isGettingSnapshot is true while the leader sends a snapshot to the follower. The follower needs the entries after
+	// snapshotIndex until it has caught up.
 	isGettingSnapshot bool
 	snapshotIndex     uint64
 
@@ -106,7 +107,8 @@ func (r *Replica) trackMembers(l *leadership) {
 	r.countMajority(l)
 }
 
-// countMajority computes the lease, and the time at which a majority counts as silent.
+// countMajority computes two deadlines from the followers' responses: the end of the lease, and the time at which the leader
+// resigns because it has not heard from a majority.
 func (r *Replica) countMajority(l *leadership) {
 	of := func(value func(*follower) instant) instant {
 		return r.members.majority(func(id uint64) instant {
@@ -133,7 +135,8 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	f.heardAt, f.flags, f.space = r.now(), n.flags, diskspace.Level(n.space)
 	f.writeTime = time.Duration(n.writeTime)
 	if m.GetType() == pb.MsgHeartbeatResp {
-		// The lease leaves out a tenth of the promise, because clocks run at different speeds.
+		// The follower has promised not to vote for the duration n.promise. The leader relies on only 90% of that time, because
+		// clocks run at different speeds.
 		f.leaseUntil = max(f.leaseUntil, instant(n.stamp+n.promise*9/10))
 		f.roundTrip.observe(instant(n.stamp), f.heardAt)
 		f.clockOffset, f.hasClock = 0, n.clock != 0
@@ -170,7 +173,7 @@ func (f *follower) checkCaughtUp(committed uint64) {
 	f.target, f.targetAt = committed, f.heardAt
 }
 
-// cut returns the index up to which all members have the log, except for observers that are long gone.
+// cut returns the highest index that all members have stored. It ignores observers that have been gone for a long time.
 func (r *Replica) cut(l *leadership) uint64 {
 	cut := uint64(math.MaxUint64)
 	for id, f := range l.followers {
@@ -201,7 +204,7 @@ func (r *Replica) leadAfterApply(l *leadership) {
 	}
 }
 
-// propose appends data to the log exactly once, or the term ends.
+// propose appends data to the raft log exactly once, unless this node's term as the leader ends first.
 func (r *Replica) propose(l *leadership, data []byte) {
 	switch {
 	case r.leading != l:

@@ -19,7 +19,7 @@ type Member struct {
 	Versions Range `json:"versions"`
 	// Info is replicated to all nodes. The quorum does not read it. It is empty until the node has registered.
 	Info []byte `json:"info,omitempty"`
-	// Attendance is set only in the roster, and is no part of the node's own description.
+	// Attendance is set only in the replicated list of members. A node leaves it empty when it describes itself.
 	Attendance
 }
 

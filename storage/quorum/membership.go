@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
 
-// bootstrapIndex is the position at which the first voters begin. It has no entry, so all other nodes need a snapshot.
+// bootstrapIndex is the raft index at which the logs of the first voters begin. No entry exists at this index, so every other
+// node must start from a snapshot.
 const bootstrapIndex = 1
 
 // roster is the replicated description of the members. Each change of the membership contains the whole next roster.

@@ -19,8 +19,8 @@ type note struct {
 	// stamp is the leader's clock in a heartbeat, and the response repeats it. promise is the number of nanoseconds for which the
 	// responding follower will not vote.
 	stamp, promise uint64
-	// These fields are only in heartbeats. match and matchTerm are the last entry that the follower has
-	// acknowledged. All members have the log up to cut.
+	// These fields are only in heartbeats. match and matchTerm are the index and the term of the last entry that the follower has
+	// acknowledged. cut is an index up to which all members have stored the log.
 	match, matchTerm, committed, last, cut uint64
 	// These fields are only in pre-votes and their responses: the sender's term, and its last applied entry.
 	term, applied, appliedTerm uint64

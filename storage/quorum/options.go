@@ -27,7 +27,8 @@ type Options struct {
 	Voters []Member
 	// Static means that the voters never change. They are then identified by their node id alone.
 	Static bool
-	// Joins means that this voter expects its static quorum to exist. It begins a new one only if all voters are empty.
+	// Joins means that this voter expects its static quorum to exist already. It begins a new quorum only if all voters have
+	// answered, and all have empty logs.
 	Joins bool
 	// Bootstrap has addresses at which this node asks for the leader, in addition to those of the members it knows.
 	Bootstrap []string
@@ -62,9 +63,9 @@ type Options struct {
 	Fatal  func(error)
 	Logger zerolog.Logger
 
-	// FetchTimeout is how long a voter waits for the leader before it starts an election. A leader resigns after 1.5
-	// times as long without a majority. After recent delays, both wait up to 3 s or StallTimeout, whichever is shorter.
-	// The default is 300 ms.
+	// FetchTimeout is how long a voter waits for the leader before it starts an election. A leader resigns if it has not heard
+	// from a majority for 1.5 times as long. After recent delays, both waits grow, up to 3 s or StallTimeout, whichever is
+	// shorter. The default is 300 ms.
 	FetchTimeout time.Duration
 	// ElectionTimeout limits the random delay before an election, and before the next one if it fails. The default is
 	// half of FetchTimeout, and at most 1 s.

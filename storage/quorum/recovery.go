@@ -19,7 +19,8 @@ var ErrLedOnOldCopy = errors.New("this node has led although it lacked some of t
 // recovery is the state of a node that has lost entries which it had acknowledged. See doc.go.
 type recovery struct {
 	isActive bool
-	// until is the end of a leader's log after the loss, or 0 if no leader was heard yet.
+	// until is the last index of a leader's log, as this node learned it after it had lost its entries. It is 0 until the node
+	// has heard from a leader.
 	until uint64
 	// lacksMatch means that the current heartbeat names an entry that this node has acknowledged, but that is missing from its
 	// log.
@@ -94,9 +95,9 @@ func (r *Replica) resetProgress() {
 	r.applies.wake.send()
 }
 
-// trustedVotes records a granted vote and returns the votes that may be counted now. The votes of recovering nodes count
-// only if all voters agree, which proves that no voter has a newer log than this node. That includes this node's own
-// vote. At least one voter must have an intact log.
+// trustedVotes records a granted vote, and returns the votes that may be counted now. A recovering node has lost log entries, so
+// its vote counts only if all voters agree. That proves that no voter has a newer log than this node. The rule also applies if
+// this node itself is recovering. At least one voter must have an intact log.
 func (r *Replica) trustedVotes(m *pb.Message, n *note) []*pb.Message {
 	c := &r.recovery
 	if c.votes == nil {

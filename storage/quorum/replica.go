@@ -181,7 +181,7 @@ func (r *Replica) warn(message string, err error) {
 	r.o.Logger.Warn().Err(err).Msg(message)
 }
 
-// signal wakes one goroutine. It has a capacity of one.
+// signal is a channel that wakes one goroutine. Create it with a capacity of one.
 type signal chan struct{}
 
 func (s signal) send() {

@@ -7,11 +7,13 @@ import "time"
 // follower waits longer for a leader whose messages have been late. The lease does not depend on this.
 
 const (
-	// delayFactor is the multiple of a recent delay for which a node waits. It leaves room for a delay that grows quickly.
+	// delayFactor sets how long a node waits for a slow peer: this many times the longest recent delay. The factor leaves room
+	// for a delay that grows quickly.
 	delayFactor = 8
 	// delayMemory is how long a node remembers a delay.
 	delayMemory = 10 * time.Second
-	// maxSilence caps the extended wait, so that an already high FetchTimeout is not multiplied.
+	// maxSilence caps the extended wait for a slow peer (see delayFactor), so that a FetchTimeout that is already high is not
+	// multiplied.
 	maxSilence = 3 * time.Second
 )
 
@@ -29,7 +31,7 @@ type longestDelay struct {
 	next seenDelay
 }
 
-// observe ignores a delay whose beginning is zero, which means unknown.
+// observe records a delay that lasted from began until now. It does nothing if began is zero, which means unknown.
 func (d *longestDelay) observe(began, now instant) {
 	if began == 0 {
 		return
@@ -55,9 +57,11 @@ func (r *Replica) silentAt(f *follower) instant {
 	return max(f.trackedAt, f.heardAt) + max(r.o.FetchTimeout*3/2, r.patienceAfter(f.roundTrip.length))
 }
 
-// awaitsSlowLeader reports whether a follower postpones its campaign or vote, which became due at the given time, because the
-// leader has been slow lately. The pause of a failover counts as slowness, because all clients reconnect after it. A leader whose
-// process has ended has no connection, and gets no extra time.
+// awaitsSlowLeader reports whether a follower should postpone its campaign or its vote, because the leader has been slow lately.
+// The argument due is when the campaign or vote became due.
+//
+// The pause during a failover also counts as slowness, because all clients reconnect after it. If the leader's connection is
+// gone, as after its process has ended, the leader gets no extra time.
 func (r *Replica) awaitsSlowLeader(due instant) bool {
 	f := &r.following
 	if p := r.peers[r.raft.BasicStatus().Lead]; p == nil || p.incoming == nil {

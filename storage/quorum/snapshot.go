@@ -50,7 +50,8 @@ type snapshotHeader struct {
 	Size int64  `json:"size"`
 }
 
-// neededAfterSnapshots returns the index after which the receivers of snapshots need the log.
+// neededAfterSnapshots returns the log index after which entries must be kept for the followers that were sent a snapshot. They
+// need those entries to catch up.
 func (r *Replica) neededAfterSnapshots() uint64 {
 	needed := uint64(math.MaxUint64)
 	for _, f := range r.leading.followers {
@@ -223,8 +224,8 @@ func (r *Replica) install(staged *raftlog.Snapshot, from *hello, term uint64) (e
 	}
 	r.mu.Lock()
 	defer r.unlock()
-	// Nothing may use the old database or the old configuration afterwards. Raft applies no further entry until the
-	// snapshot is durable.
+	// Wait until nothing uses the old database or the old configuration, because the snapshot replaces both. From then on, raft
+	// applies no further entry until the snapshot is durable.
 	err = r.await(r.ctx, func() bool {
 		return term < r.term || r.snapshots.installing == nil && r.applies.isIdle() && !r.isServing
 	})

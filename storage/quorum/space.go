@@ -2,9 +2,9 @@ package quorum
 
 import "github.com/kcoord/kcoord/internal/diskspace"
 
-// majoritySpace returns the lowest level of disk usage that a majority of the voters does not exceed. A silent voter counts as
-// having the same level as the fullest known disk. So it never helps to form a majority with free space, but silence alone never
-// looks like a full disk.
+// majoritySpace returns the lowest level of disk usage that a majority of the voters does not exceed. A voter that does not
+// answer counts as being as full as the fullest known disk. So it never helps to form a majority with free space. But if no known
+// disk is full, it does not count as full either.
 func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 	var fullest diskspace.Level
 	needed := -r.members.majority(func(id uint64) instant {
@@ -24,15 +24,15 @@ func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 	return min(diskspace.Level(needed), fullest)
 }
 
-// lacksSpace reports whether a node's disk is full although a majority has space. The quorum must not come to depend on such a
-// node.
+// lacksSpace reports whether a node's disk is full although a majority of the voters has free space. The quorum must not depend
+// on such a node, for example as its leader.
 func (r *Replica) lacksSpace(l *leadership, space diskspace.Level) bool {
 	return space >= diskspace.Full && r.majoritySpace(l) < diskspace.Full
 }
 
-// hasRoomForEntries reports whether a follower has the disk space to store new entries. A follower does not use its reserved
-// space while the other nodes can commit without it. It does once the leader refuses offset commits for lack of space, because
-// the entries are then few, and include the deletions that make room.
+// hasRoomForEntries reports whether a follower has the disk space to store new entries. A follower keeps its reserved space
+// unused while the other nodes can commit without that follower. It uses the reserve once the leader refuses offset commits for
+// lack of space. There are few entries then, and they include the deletions that free space.
 func (r *Replica) hasRoomForEntries() bool {
 	own := r.o.Space.Usage().Level
 	return own < diskspace.Scarce || own < diskspace.Exhausted && r.following.space >= diskspace.Full

@@ -40,7 +40,8 @@ type Status struct {
 	LastIndex, Committed, Applied, Lag uint64
 	// CaughtUp means that this node has reached the leader's commit index at least once since it started.
 	CaughtUp bool
-	// AwaitsVote means that auto-join has not finished, or that an earlier disk of this node is still a voter.
+	// AwaitsVote means that this node should be a voter, but is not a full one yet. Either auto-join has not finished, or the
+	// voter with this node id still has the directory id of an earlier disk.
 	AwaitsVote bool
 	// The counters start at zero with the process.
 	Elections, LeaderChanges, SnapshotsSent, SnapshotsInstalled uint64
@@ -63,8 +64,8 @@ type Description struct {
 // Progress tells how far a member has followed the leader.
 type Progress struct {
 	Member
-	// End is the index after the member's last durable entry. It is -1 and the times are zero until the member has
-	// answered this leader.
+	// End is the index after the member's last durable entry. Until the member has answered this leader, End is -1, and LastFetch
+	// and LastCaughtUp are zero.
 	End                     int64
 	LastFetch, LastCaughtUp time.Time
 	Health                  Health
@@ -199,8 +200,8 @@ func (r *Replica) progressOf(id uint64, m Member) Progress {
 	return p
 }
 
-// CheckVersion returns an error that names a member whose build does not support a metadata version. The leader ignores
-// silent observers, because AddVoter checks them again.
+// CheckVersion returns an error that names a member whose build does not support a metadata version. On the leader, it skips
+// observers that have not answered recently, because AddVoter checks an observer's versions again.
 func (r *Replica) CheckVersion(version int16) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -217,7 +218,7 @@ func (r *Replica) CheckVersion(version int16) error {
 	return nil
 }
 
-// latest returns the most recent description of a member, which may not be in the roster yet.
+// latest returns the most recent description of a member. It may be newer than the entry in the replicated list of members.
 func (r *Replica) latest(id uint64) Member {
 	if id == r.id {
 		return r.self
@@ -228,7 +229,8 @@ func (r *Replica) latest(id uint64) Member {
 	return r.members.Members[id]
 }
 
-// activeMembers returns the latest descriptions of the members. The leader leaves out silent observers.
+// activeMembers returns the latest descriptions of the members. On the leader, it omits observers that have not answered
+// recently.
 func (r *Replica) activeMembers() (all []Member) {
 	for _, id := range r.members.sorted() {
 		if l := r.leading; l == nil || id == r.id || r.members.hasVote(id) || r.isRecent(l.followers[id].heardAt, r.o.RequestTimeout) {

@@ -22,8 +22,8 @@ const (
 	maxDefects = 64 / countBits
 )
 
-// streak counts the recent handovers, including the failed ones. It packs one counter of countBits bits for each defect.
-// Heartbeats carry it to the next leader.
+// streak counts the recent attempts to hand over the leadership, including the failed ones. It packs one counter of countBits
+// bits for each defect (a reason to prefer another leader). Heartbeats carry the counts to the next leader.
 type streak uint64
 
 func (s streak) count(d *defect) int { return int(s >> (countBits * d.index) & maxCount) }
@@ -41,8 +41,9 @@ func (r *Replica) setStreak(s streak) {
 	e.streak, e.hasYielded = s, e.hasYielded && s != 0
 }
 
-// forgetCalmDefects resets the count of handovers for each defect that has been absent for calmTime. It resets each count
-// separately. Otherwise one lasting defect would keep the leader from handing over for a later, graver one.
+// forgetCalmDefects resets the count of handovers for each defect (a reason to prefer another leader) that has been absent for
+// calmTime. A high count pauses handovers, so each count is reset separately. Otherwise one lasting defect would keep the leader
+// from handing over for a later, more serious one.
 func (r *Replica) forgetCalmDefects(l *leadership) {
 	for index, unfitAt := range l.unfitAt {
 		if r.now()-max(l.electedAt, unfitAt) > calmTime {
@@ -51,14 +52,15 @@ func (r *Replica) forgetCalmDefects(l *leadership) {
 	}
 }
 
-// isPaused reports whether the leader stays in spite of a defect. A write that hangs ends the pause, because such a leader serves no client.
+// isPaused reports whether handovers for a defect are paused, because too many recent ones have not helped. The leader then stays
+// in spite of the defect. A write that hangs ends the pause, because such a leader serves no client.
 func (r *Replica) isPaused(l *leadership, d *defect) bool {
 	further := r.election.streak.count(d) - min(len(r.members.Voters), maxCount-maxDoublings)
 	return further >= 0 && r.busyTime() <= calmTime && r.now()-l.electedAt < firstPause<<min(further, maxDoublings)
 }
 
-// hasUntriedRival reports whether a follower has already led and handed over during the recent handovers, while another follower
-// that is as fit has not.
+// hasUntriedRival reports whether the leader should pass over the follower id as its successor. That is so if this follower has
+// already led and handed over recently, while an equally fit follower has not had its turn.
 func (r *Replica) hasUntriedRival(l *leadership, id uint64, d *defect) bool {
 	if r.election.streak.count(d) == 0 || l.followers[id].flags&flagHasYielded == 0 {
 		return false

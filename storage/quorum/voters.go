@@ -127,8 +127,8 @@ func (r *Replica) demote(ctx context.Context, node int32, directory [16]byte, is
 	return err
 }
 
-// UpdateVoter changes the endpoints of a voter. It returns once the change is proposed. A running voter restores its own
-// endpoints.
+// UpdateVoter changes the endpoints of a voter. It returns once the change is proposed. If that voter is running, it later
+// changes the endpoints back to its own.
 func (r *Replica) UpdateVoter(ctx context.Context, epoch int64, m Member, kraftVersions Range) error {
 	ctx, cancel := context.WithTimeout(ctx, r.o.RequestTimeout)
 	defer cancel()
@@ -188,8 +188,9 @@ func (r *Replica) checkLeader() (*leadership, error) {
 	return r.leading, nil
 }
 
-// admitChange checks that this node leads, that the request has no defects, and that no other change is pending. It waits
-// for the leader's own changes, because Kafka's tools do not expect them.
+// admitChange checks that this node leads, that all errors in defects are nil, and that no other change of the voters is pending.
+// If the leader has begun the pending change itself, admitChange waits for it instead of failing, because Kafka's tools do not
+// expect such changes.
 func (r *Replica) admitChange(ctx context.Context, defects ...error) (*leadership, error) {
 	l, err := r.checkLeader()
 	if err = cmp.Or(err, cmp.Or(defects...)); err != nil {

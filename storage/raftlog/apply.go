@@ -28,8 +28,9 @@ type result struct {
 	err   error
 }
 
-// Apply carries out the next committed entry, without a sync. The argument data is what a Term has proposed, or nil for
-// other entries. A nil membership keeps the stored one. After an error, the node must stop.
+// Apply applies the next committed raft entry, without a sync. The argument data is the payload that a leader has proposed
+// through its Term, or nil for an entry without one. If membership is nil, the stored membership stays as it is. After an error,
+// the node must stop.
 func (s *Store) Apply(at Position, data, membership []byte) error {
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()

@@ -1,10 +1,11 @@
 package raftlog
 
-// normalEntry is the Entry.Type of raft's entries with the data of a Term. The other types change the membership.
+// normalEntry is the Entry.Type of the raft entries that carry the shards' data. Entries of other types change the membership.
 const normalEntry = 0
 
-// ApplyStored applies all stored entries, whether or not they are known to be committed, and returns the coordinator
-// epoch. A follower learns of a commit only after the leader has acknowledged it. Changes of the membership are skipped.
+// ApplyStored applies all stored entries except changes of the membership, and returns the coordinator epoch. It also applies the
+// entries that are not known to be committed. The leader may have acknowledged them to clients, because a follower learns of a
+// commit only later.
 //
 // The Store must never take part in its quorum again.
 func (s *Store) ApplyStored() (epoch int32, err error) {

@@ -70,7 +70,7 @@ func (s *Store) load() error {
 	return err
 }
 
-// Close deposes the Term, if there is one, and closes the folder.
+// Close closes the data folder. If this node is the leader, Close first ends its Term, whose methods then fail.
 func (s *Store) Close() error {
 	s.replacing.Lock()
 	defer s.replacing.Unlock()

@@ -9,9 +9,11 @@ import (
 // checkpointEvery is the distance between the stored checksums of a file. They take 0.2 % of its size.
 const checkpointEvery = 4 << 10
 
-// Checksums returns a function like HasValidChecksum for the batches in a file, at or after a position. It needs only the
-// first HeaderSize bytes of a batch, or all of a shorter one. All calls together read the file once for each checksum
-// algorithm, and each call reads at most 8 KiB more. So a search may try each position, whatever length it finds there.
+// Checksums returns a function that checks the checksum of a batch in a file, like HasValidChecksum. The batch must begin at the
+// position from or later. The argument head needs only the batch's first HeaderSize bytes, or all bytes of a shorter batch.
+//
+// All calls together read the file once for each checksum algorithm, and each call reads at most 8 KiB more. So a search for a
+// valid batch can afford to try every position, even if the bytes there claim a huge length.
 //
 // REQUIRES: Peek has accepted the batch, and the batch ends within the file.
 func Checksums(file io.ReaderAt, from int64) (isValid func(position int64, head []byte) (bool, error)) {

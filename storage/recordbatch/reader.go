@@ -122,7 +122,8 @@ func (r *reader) readWrapper(yield func(Record) bool) error {
 	return err
 }
 
-// innerSet reads the decompressed messages of a wrapper. Pass all of them to check, call findBase, and pass them to read.
+// innerSet reads the decompressed messages inside a compressed wrapper message. It needs two passes: first give all messages to
+// the method check, then call findBase, and then give the same messages to the method read.
 type innerSet struct {
 	wrapper    *message
 	pos        int   // of the next message, in check and then in read

@@ -24,7 +24,8 @@ type Options struct {
 	MaxResponse   int32         // bytes
 	ClientID      *string       // nil: "kcoord"
 
-	// ExplainHead replaces the result of reading the first eight bytes of the response. It may be nil.
+	// ExplainHead gets the first eight bytes of the response and the error of that read. Its result replaces that error. It may
+	// be nil.
 	ExplainHead func(head []byte, err error) error
 }
 

@@ -13,10 +13,11 @@ import (
 const (
 	// maxSilence is how long a peer may stay silent while an acknowledgement is due.
 	maxSilence = 10 * time.Second
-	// recheck is the last part of maxSilence. It gives the peer time to answer a packet that has just left.
+	// recheck is the time between the last two checks before a silent connection is closed. It is part of maxSilence, and gives
+	// the peer time to acknowledge a packet that was sent just before.
 	recheck = time.Second
-	// suspicion is how long the peer may be silent before kcoord also probes the client that uses the connection. It leaves time
-	// for three probes, because one may be lost.
+	// suspicion is how long the peer may be silent before kcoord also sends probes to the client whose requests the connection
+	// carries. The rest of maxSilence leaves time for three probes, because a single one may be lost.
 	suspicion = maxSilence - 3*time.Second
 )
 
@@ -59,8 +60,9 @@ type watchedSocket struct {
 // Socket lets a wire.Reader splice and make raw system calls.
 func (c *watchedSocket) Socket() *net.TCPConn { return c.TCPConn }
 
-// Close restores the kernel's usual backoff, and closes the socket. Linux drops a closed socket as soon as its backoff reaches
-// the limit. With the lowered limit, a throttling broker would have less time to read the last requests.
+// Close restores the kernel's usual limit for the retransmission backoff, which CloseWhenSilent has lowered, and closes the
+// socket. Linux drops a closed socket as soon as its backoff reaches that limit. So with the lower limit, a throttling broker
+// would have less time to read the last requests.
 func (c *watchedSocket) Close() error {
 	c.restoreBackoff()
 	return c.TCPConn.Close()
@@ -96,7 +98,8 @@ func (w silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
 	})
 }
 
-// awaitClient waits until the client is no longer away. It then gives the peer another maxSilence to answer.
+// awaitClient keeps a silent connection open as long as its client is unreachable too. Once the client is back, the peer gets
+// another maxSilence to answer.
 func (w silenceWatch) awaitClient() {
 	if w.isClientAway() {
 		time.AfterFunc(recheck, w.awaitClient)

@@ -71,8 +71,8 @@ func (s *Session) Close() {
 // IsAuthenticated reports whether the broker has confirmed the latest authentication.
 func (s *Session) IsAuthenticated() bool { return s.isAuthenticated.Load() }
 
-// IfValid calls send if the broker accepts an ordinary request now. No re-authentication begins meanwhile. Any goroutine
-// may call it.
+// IfValid calls send if the session is authenticated and not about to expire. No re-authentication begins while send runs. Any
+// goroutine may call IfValid.
 func (s *Session) IfValid(send func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,7 +117,7 @@ func (s *Session) confirm() error {
 	if err != nil {
 		return err
 	}
-	// A refusal is an empty response, because this version has no error code.
+	// This version of Metadata has no top-level error code, so the broker refuses the request with an empty response.
 	if m := resp.(*kmsg.MetadataResponse); m.ClusterID == nil && len(m.Brokers) == 0 {
 		return errUnfinished
 	}
@@ -189,7 +189,8 @@ func (s *Session) authenticate(token []byte) (kmsg.Response, error) {
 	if r.SessionLifetimeMillis <= 0 {
 		return resp, nil
 	}
-	// Only the last response has a lifetime. Confirm it now, because the session may expire before the next request.
+	// Only the last response of a SASL exchange has a session lifetime. Confirm the authentication now, because the session may
+	// expire before the client's next request.
 	s.expires = time.Now().Add(time.Duration(min(r.SessionLifetimeMillis, maxLifetime.Milliseconds())) * time.Millisecond)
 	return resp, s.confirm()
 }

@@ -237,7 +237,8 @@ func (l *Limits) decide(principal string, addr netip.Addr, r right, name string)
 	return l.set.decide(principal, addr, r, name)
 }
 
-// decideNeed is like decide, but the right need.orOnCluster on the cluster can replace the right on the resource.
+// decideNeed is like decide, but it also allows the request if the principal may perform the operation n.orOnCluster on the
+// cluster.
 func (l *Limits) decideNeed(principal string, addr netip.Addr, n need, name string) (isAllowed bool, cause *ACL) {
 	if isAllowed, cause = l.decide(principal, addr, n.right, name); isAllowed || n.orOnCluster == 0 {
 		return isAllowed, cause

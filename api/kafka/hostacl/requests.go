@@ -28,8 +28,8 @@ func (l *Limits) CheckAPI(key kmsg.Key) error {
 	return refusal(key, l.concerns(needsOfAPI(key)))
 }
 
-// concerns returns a host-specific ACL that can withhold one of the needed rights. It returns nil if the resource names in the
-// request do not matter.
+// concerns returns an ACL that names a host and can withhold one of the needed rights from the client. If it returns nil, there
+// is no such ACL, and the caller need not look at the resources in the request.
 func (l *Limits) concerns(all []need) (cause *ACL) {
 	for _, n := range all {
 		if n.orOnCluster == 0 || !l.allowsSome(right{cluster, n.orOnCluster}) {
@@ -39,7 +39,8 @@ func (l *Limits) concerns(all []need) (cause *ACL) {
 	return cause
 }
 
-// Check returns an error if the limits do not allow a request. The function topicNames returns the names of those ids that exist.
+// Check returns an error if the ACLs that name a host do not allow a request. The function topicNames converts the request's
+// topic ids to names, and omits the topics that do not exist.
 func (l *Limits) Check(req kmsg.Request, topicNames func(ids [][16]byte) ([]string, error)) error {
 	key, all := kmsg.Key(req.Key()), l.needsOf(req)
 	if l.concerns(all) == nil {

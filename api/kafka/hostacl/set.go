@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// Set holds all ACLs of a cluster. It is empty if no ACL names a host. A Set never changes.
+// Set holds all ACLs of a cluster, provided that at least one of them names a host. Otherwise it is empty. A Set never changes.
 type Set struct {
 	all         []*ACL // sorted
 	ofPrincipal map[string][]*ACL
@@ -29,7 +29,7 @@ type Set struct {
 	unknown       error // why the ACLs could not be read, or nil
 }
 
-// Unknown stands for ACLs that kcoord could not read, and that may name a host.
+// Unknown returns the Set to use if kcoord could not read the ACLs. It means that some ACL may name a host.
 func Unknown(reason error) *Set { return &Set{unknown: reason} }
 
 type indexKey struct {
@@ -40,7 +40,8 @@ type indexKey struct {
 // ErrHidden means that the broker has refused to list its ACLs. The error also wraps the broker's reason.
 var ErrHidden = errors.New("the broker does not show its ACLs")
 
-// Read asks a broker with these versions for its ACLs. That needs DESCRIBE on the cluster.
+// Read asks a broker for its ACLs, which needs DESCRIBE on the cluster. The argument versions is the broker's ApiVersions
+// response.
 func Read(b access.Broker, versions *kmsg.ApiVersionsResponse) (*Set, error) {
 	last := brokers.MaxVersion(versions, kmsg.DescribeACLs)
 	if last < 1 {
@@ -110,7 +111,7 @@ func compareACLs(a, b *ACL) int {
 // IsEmpty reports whether it is certain that no ACL names a host.
 func (s *Set) IsEmpty() bool { return len(s.all) == 0 && s.unknown == nil }
 
-// WhyUnknown returns the argument of Unknown, or nil if the ACLs were read.
+// WhyUnknown returns the reason why the ACLs could not be read, or nil if they were read.
 func (s *Set) WhyUnknown() error { return s.unknown }
 
 // Equal reports whether two sets are known, and have the same ACLs.
@@ -128,8 +129,8 @@ func (s *Set) WithHosts() (found []*ACL) {
 	return found
 }
 
-// IsLostAt reports whether the principal of a grant lacks some of the granted rights when it connects from addr instead of from
-// the grant's host.
+// IsLostAt checks an ACL that grants rights at one host. It reports whether the ACL's principal would lack some of these rights
+// if it connected from addr instead.
 func (s *Set) IsLostAt(grant *ACL, addr netip.Addr) bool {
 	return slices.ContainsFunc(grant.rights(), func(r right) bool {
 		isAllowed, _ := s.decide(grant.Principal, addr, r, grant.sample())
@@ -177,9 +178,9 @@ func (s *Set) matching(principal string, r right, name string) iter.Seq[*ACL] {
 	}
 }
 
-// decide reports whether the ACLs allow a right for a client at an address: one ACL grants it, and none denies it. If they refuse
-// it, cause is the host-specific ACL that may lead the broker to a different decision. If cause is nil, the broker's decision
-// holds for this client.
+// decide reports whether the ACLs give a right to a client at an address: at least one ACL must grant it, and none may deny it.
+// The broker sees kcoord's address instead, so it may allow what decide refuses. In that case, cause is the ACL whose host makes
+// the difference. If cause is nil, the broker's decision is right for this client.
 func (s *Set) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
 	var denial, grantElsewhere *ACL
 	for a := range s.matching(principal, r, name) {

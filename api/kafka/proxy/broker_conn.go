@@ -22,8 +22,8 @@ var ErrBroker = errors.New("the broker cannot be reached or has closed the conne
 // brokerError wraps the error of a connection to a broker.
 func brokerError(err error) error { return fmt.Errorf("%w: %w", ErrBroker, err) }
 
-// Responses is the order of responses on a client's connection. The connection implements it, because responses of
-// kcoord have their places between those of the broker.
+// Responses is notified when the broker's responses arrive. The client's connection implements it, because it must keep the order
+// of all responses, and kcoord's own responses go between those of the broker.
 type Responses interface {
 	// Arrived reports that the broker has begun to send the next response. The argument size is the length of its frame
 	// without the first four bytes. Arrived returns false if the next response must have another correlation id. The

@@ -121,7 +121,7 @@ func (g *Gateway) Hidden(ids []int32) []int32 {
 // HasPort reports whether a broker has a port.
 func (g *Gateway) HasPort(id int32) bool { return g.port(id) != nil }
 
-// port returns a broker's port, or nil if it has none. It tries to open the port of a new broker.
+// port returns a broker's port, or nil if the broker has none. For a new broker, it first tries to open a port.
 func (g *Gateway) port(id int32) *Port {
 	if p, ok := g.ports.Load(id); ok {
 		return p.(*Port)

@@ -129,8 +129,8 @@ func (b *BrokerConn) relayEndpoints(r Response, client net.Conn, out *[]byte, si
 	return nil
 }
 
-// streamEndpoints does the same as relayEndpoints for a long response. The response keeps its length, because the
-// length is sent before the addresses arrive.
+// streamEndpoints does the same as relayEndpoints for a long response. The rewritten response must have the same length as the
+// original, because the client gets the length before kcoord has read the addresses.
 func (b *BrokerConn) streamEndpoints(r Response, client net.Conn, out *[]byte, size int) error {
 	w := &wire.Walker{In: &b.in, Left: size, Out: client, Lead: r.appendHead(*out, size), ChunkSize: chunkSize}
 	skipToTail(r.Key, r.Version, w)

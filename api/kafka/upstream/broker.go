@@ -156,8 +156,8 @@ func (b *Broker) Versions() *kmsg.ApiVersionsResponse { return b.versions.Load()
 // Topics returns the view of the broker's topics.
 func (b *Broker) Topics() *Topics { return &b.topics }
 
-// run refreshes the view and sends all questions about topics. Questions that arrive during a request share the next
-// request.
+// run refreshes kcoord's view of the broker's topics, and sends the Metadata requests for callers that ask about topics. Callers
+// that arrive during a request share the next request.
 func (b *Broker) run(ctx context.Context) {
 	defer close(b.done)
 	var others sync.WaitGroup

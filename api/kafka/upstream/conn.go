@@ -27,8 +27,8 @@ func Connect(ctx context.Context, addr string, a Account) (*Conn, error) {
 	return connect(ctx, addr, &link{mechanism: a.SASL, dial: func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, addr) }})
 }
 
-// ConnectToSelf is like Connect, for a socket of this process that clients know by another address. Some logins need that
-// address. Its requests have the client id ProbeID.
+// ConnectToSelf is like Connect, but connects to a socket of this process. The argument advertised is the address by which
+// clients know this socket, and some logins need it. Requests on the connection have the client id ProbeID.
 func ConnectToSelf(ctx context.Context, socket, advertised string, a Account) (*Conn, error) {
 	return connect(ctx, socket, &link{mechanism: a.SASL, clientID: new(ProbeID), dial: func(ctx context.Context) (net.Conn, error) {
 		defer noteDialed(ctx, advertised)

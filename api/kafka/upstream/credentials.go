@@ -53,7 +53,8 @@ func (g *Login) all() (newest *credentials, older []*credentials) {
 	return g.newest, g.older
 }
 
-// noteAccepted records a successful login. The argument refusal is the error of the newest credentials, or nil.
+// noteAccepted records that a broker has accepted the credentials c. If the broker refused the newest credentials first, refusal
+// is that error. Otherwise it is nil.
 func (g *Login) noteAccepted(c *credentials, refusal error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -85,7 +86,7 @@ func (g *Login) Authenticate(ctx context.Context, addr string) (sasl.Session, []
 	return c.Authenticate(ctx, addr)
 }
 
-// newestCredentials returns nil unless the link has a Login.
+// newestCredentials returns the most recent credentials of the link's Login, or nil if the link does not use a Login.
 func (l *link) newestCredentials() (newest *credentials) {
 	if g, ok := l.mechanism.(*Login); ok {
 		newest, _ = g.all()

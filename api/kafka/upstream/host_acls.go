@@ -22,8 +22,8 @@ const (
 )
 
 // The pauses after a broker has refused to show its ACLs. Brokers log each refusal, so kcoord asks less often unless clients are
-// waiting. The pause after a denial is shorter, because an operator may grant the right soon. An authorizer that has no ACLs is
-// unlikely to change.
+// waiting. If kcoord's account lacks the right, the pause is short, because an operator may grant the right soon. If the broker's
+// authorizer does not support ACLs, the pause is long, because that is unlikely to change.
 const (
 	deniedACLPause      = time.Minute
 	unsupportedACLPause = 10 * time.Minute

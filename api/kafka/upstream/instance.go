@@ -22,7 +22,8 @@ const QuorumPrefix = "quorum-"
 // numbers.
 const instanceTag = 0x6b636f // "kco"
 
-// SetInstance adds the instance of this kcoord to an ApiVersions response. The version must be at least 3.
+// SetInstance adds the instance id, which identifies this kcoord, to an ApiVersions response. The version of the response must be
+// at least 3.
 func SetInstance(resp *kmsg.ApiVersionsResponse, instance string) {
 	resp.UnknownTags = kmsg.Tags{}
 	resp.UnknownTags.Set(instanceTag, []byte(instance))

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// pingAfter is how long a link of KeepOpen may be idle. Brokers close idle connections.
+	// pingAfter is how long a connection may be idle before KeepOpen sends a ping on it. Brokers close idle connections.
 	pingAfter = 5 * time.Second
 	// keepInterval is how often KeepOpen looks for closed and idle links.
 	keepInterval = time.Second
 )
 
-// KeepOpen connects the links for markers and producer ids before they are needed, and keeps them from becoming idle.
-// So they have their place at a broker before it reaches a limit of connections. Call stop before m and p are closed.
+// KeepOpen opens the connections for markers and producer ids before they are needed, and keeps them from becoming idle. So they
+// are already open when a broker reaches its limit of connections. Call stop before m and p are closed.
 func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -35,7 +35,8 @@ func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
 			})
 		})
 	}
-	// Another sidecar forwards Metadata, so the ping also keeps its connection to its broker open.
+	// The ping is a Metadata request. If the link leads to another sidecar, that sidecar forwards the request, which also keeps
+	// its own connection to its broker open.
 	ping := func(l *link) error {
 		_, err := l.metadata(ctx, []string{}, nil)
 		return err

@@ -62,7 +62,7 @@ func (b *Broker) newLink(dial func(context.Context) (net.Conn, error)) *link {
 	return &link{dial: dial, timeout: b.o.Timeout, onVersions: ignoreVersions, mechanism: b.o.Account.SASL, denials: &b.denials, fallback: &b.fallback}
 }
 
-// linkTo returns a link to an address from Metadata.
+// linkTo returns a link to a broker at the address that the broker advertises in Metadata.
 func (b *Broker) linkTo(addr string) *link {
 	return b.expecting(-1, b.newLink(func(ctx context.Context) (net.Conn, error) { return b.dialAdvertised(ctx, addr) }))
 }

@@ -108,8 +108,8 @@ func (m *Markers) liveNodes() []int32 {
 	return m.live
 }
 
-// otherCluster reports whether a response comes from another cluster than the view of topics. Markers must not be sent
-// there.
+// otherCluster reports whether a response has a different cluster id than the one that kcoord knows. Markers must not be sent to
+// that other cluster.
 func (m *Markers) otherCluster(resp *kmsg.MetadataResponse) bool {
 	c, known := m.b.Cluster()
 	return known && c.ID != "" && resp.ClusterID != nil && *resp.ClusterID != c.ID

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// confirmWait limits the questions about a new topic id. The questions of clients wait behind them, and give up after 2.5 s.
+	// confirmWait limits how long kcoord waits for the brokers to confirm a new topic id. Lookups of topics for clients are
+	// queued meanwhile, and give up after 2.5 s.
 	confirmWait = 1500 * time.Millisecond
 	// confirmPauses sets the pause after a failed attempt, as a multiple of that attempt's duration. The pause is at least
 	// fastRefresh.
 	confirmPauses = 4
-	// lastingDispute is how long brokers may disagree about a topic's id before kcoord warns. By default, Kafka stops listing a
-	// dead broker sooner.
+	// lastingDispute is how long brokers may disagree about a topic's id before kcoord warns. With Kafka's default settings, a
+	// dead broker disappears from the metadata within this time, so it causes no warning.
 	lastingDispute = 10 * time.Second
 )
 
@@ -59,7 +60,8 @@ func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.Metada
 	}
 }
 
-// noteDispute delays the next attempt, and warns once a minute if the dispute lasts. The error is nil if enough brokers have answered.
+// noteDispute is called when the brokers have not confirmed new topic ids. It delays the next attempt, and warns once a minute if
+// the attempts keep failing. err is nil if enough brokers have answered, but disagree.
 func (b *Broker) noteDispute(began time.Time, ids map[string][16]byte, err error) {
 	d, now := &b.dispute, time.Now()
 	if isNew := began.Sub(d.retryAt) > lastingDispute+b.o.Refresh; isNew {

@@ -54,8 +54,8 @@ type Options struct {
 	WatchAuthorizer bool
 	// WatchHostACLs lets kcoord read the ACLs. Otherwise Broker.HostACLs is empty.
 	WatchHostACLs bool
-	// HadHostACLs tells whether the previous run of kcoord last saw an ACL for a host. It is nil if that is unknown. It applies
-	// until this run has read the ACLs.
+	// HadHostACLs tells whether any ACL named a host when the previous run of kcoord last read the ACLs. It is nil if that is
+	// unknown. kcoord uses this value until the current run has read the ACLs.
 	HadHostACLs *bool
 	// OnHostACLs is called after a read of the ACLs if the answer to "does any ACL name a host?" is new. If it returns an error,
 	// it is called again. It may be nil.
@@ -68,7 +68,7 @@ type Options struct {
 	OnAuthorizer func(mayHave bool) error
 	// Refresh is the time between two refreshes of all topics. Default: 1 s.
 	Refresh time.Duration
-	// MaxAge is how long the view of the topics is used while the broker cannot be reached. Default: 5 min.
+	// MaxAge is how long kcoord keeps using its cached topics while the broker cannot be reached. Default: 5 min.
 	MaxAge time.Duration
 	// Timeout limits each connection attempt and each question. Default: 3 s.
 	Timeout time.Duration

@@ -40,7 +40,7 @@ const (
 	freshTime = 50 * time.Millisecond
 	// maxExtraLinks limits the extra connections of a throttled ProducerIDs.
 	maxExtraLinks = 64
-	// extraRetry is the pause after extra connections have got no id.
+	// extraRetry is how long no extra connections are opened after none of them has returned an id.
 	extraRetry = 10 * time.Second
 )
 
@@ -100,8 +100,8 @@ func (p *ProducerIDs) inTurn(ctx context.Context, n int) (ids []txn.ProducerID, 
 	}
 }
 
-// inParallel requests up to n ids, each over its own connection. A broker throttles each connection separately, so
-// producers that connect to it directly do not wait for each other either.
+// inParallel requests up to n ids, each over its own connection, because a broker throttles each connection separately. So
+// producers do not wait for each other, just as if they had connected to the broker directly.
 func (p *ProducerIDs) inParallel(ctx context.Context, n int) ([]txn.ProducerID, error) {
 	extra := make([]txn.ProducerID, min(n-1, maxExtraLinks))
 	var asking sync.WaitGroup

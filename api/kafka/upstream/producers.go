@@ -160,7 +160,8 @@ func (s *survey) add(req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProd
 	}
 }
 
-// addProducers ignores producers that have neither an open transaction nor a marker.
+// addProducers adds the producers of one partition to the survey. It adds only those that have an open transaction or a
+// transaction marker in that partition.
 func (s *survey) addProducers(topic string, p *kmsg.DescribeProducersResponseTopicPartition) {
 	for _, a := range p.ActiveProducers {
 		id, isOpen := txn.ProducerID(a.ProducerID), a.CurrentTxnStartOffset >= 0

@@ -12,7 +12,7 @@ const (
 	// maxNamed limits how many topics one request names. 20,000 names that do not exist can keep a Kafka broker busy
 	// for half a minute, because it puts them into a hash table in which similar names collide.
 	maxNamed = 300
-	// maxListAge is how old the list of all topics may be to answer a question about more than maxNamed topics.
+	// maxListAge limits the age of the cached list of all topics. That list answers questions about more than maxNamed topics.
 	maxListAge = time.Second
 	// listPauses limits the broker's load from questions about all topics. After a refresh, kcoord reuses the list of all topics
 	// for listPauses times the duration of that refresh, up to maxListAge.
@@ -24,7 +24,8 @@ type question struct {
 	names    []string
 	ids      [][16]byte
 	wantsAll bool // the question is about all topics
-	// needsAgreement means that the question fails if a second broker does not show a topic that the view contains.
+	// needsAgreement means that a second broker must confirm the topics in kcoord's view. The question fails if that broker does
+	// not show one of them.
 	needsAgreement bool
 	done           chan error
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// questionBatch contains questions that share a request, and their topics.
+// questionBatch contains the calls of Ask that are answered by a single request to the broker, and the topics that they ask for.
 type questionBatch struct {
 	questions []*question
 	names     map[string]bool

@@ -81,7 +81,8 @@ func (b *Broker) logDown(err error) {
 
 var errNoBrokers = errors.New("upstream: the Metadata response contains no brokers")
 
-// confirmDeleted asks by name for topics that complete responses did not contain.
+// confirmDeleted checks whether topics that were missing from the full Metadata responses are really deleted. It requests these
+// topics by name.
 func (b *Broker) confirmDeleted(ctx context.Context, l *link, brokers []kmsg.MetadataResponseBroker, suspects []string) {
 	suspects = suspects[:min(len(suspects), maxNamed)] // the next refresh confirms the others
 	if b.gateway() {

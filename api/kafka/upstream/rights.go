@@ -94,7 +94,8 @@ func (d *denials) observe(resp kmsg.Response) {
 			if t.Topic != nil {
 				d.record(DescribeTopics, *t.Topic, t.ErrorCode)
 			}
-			// If a lookup by id is denied, the response has no name. So that denial is recorded and cleared by id.
+			// If the broker denies a lookup by topic id, the response lacks the topic's name. So such a denial is recorded under
+			// the id, and a later success clears it under the id.
 			if t.Topic == nil || len(d.latest) > 0 && t.ErrorCode == 0 {
 				d.record(DescribeTopics, fmt.Sprintf("%x", t.TopicID), t.ErrorCode)
 			}

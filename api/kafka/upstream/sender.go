@@ -73,7 +73,8 @@ func (s *sender) sendOrRetry(ctx context.Context, l *link, req kmsg.Request) (km
 	return resp, err
 }
 
-// isRead reports whether a request is one of those that clients or operators wait for. They change nothing.
+// isRead reports whether a request is one of the read-only requests that clients or operators wait for. Such a request is safe to
+// send again.
 func isRead(req kmsg.Request) bool {
 	return slices.Contains([]kmsg.Key{
 		kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.DescribeTransactions, kmsg.ListGroups, kmsg.ListTransactions, kmsg.OffsetFetch,

@@ -23,9 +23,9 @@ func (b *Broker) hasMoved(l *link) bool {
 	return b.gateway() && at != nil && *at != l.addr
 }
 
-// moveToBetter asks a second broker, because a broker that is cut off from the cluster still answers but never learns about new
-// topics. If the second broker knows more about the topics, a gateway moves the link to it, and moveToBetter returns true. If the
-// link stays, either broker may lag, so the topics on which they differ are added to the argument unknown.
+// moveToBetter asks a second broker about topics, because a broker that is cut off from the cluster still answers but never
+// learns about new topics. In gateway mode, if the second broker knows more, moveToBetter switches the link to it and returns
+// true. Otherwise either broker may lag. The topics on which the two disagree are then added to the argument unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
 	resp, err := b.second.topics(ctx, l.addr, names, ids)
 	if err != nil {
@@ -43,7 +43,8 @@ func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids 
 	return false
 }
 
-// addDifferences adds the topics of the view that a second broker shows with another id, or not at all.
+// addDifferences compares a second broker's response with the cached topics. It records in the argument unknown the topics that
+// this broker shows with a different id, or does not show at all.
 func (t *Topics) addDifferences(resp *kmsg.MetadataResponse, unknown *unknownTopics) {
 	for name := range t.replacedIn(resp) {
 		unknown.add(&name, [16]byte{}, errDisputed)
@@ -56,8 +57,8 @@ func listsBroker(resp *kmsg.MetadataResponse, addr string) bool {
 	return slices.ContainsFunc(resp.Brokers, func(br kmsg.MetadataResponseBroker) bool { return hostPort(br.Host, br.Port) == addr })
 }
 
-// hasNewTopics reports whether a response contains topics or partitions that the view does not have. It ignores topics
-// that have just disappeared from the view: a broker that still shows them lags behind.
+// hasNewTopics reports whether a response contains topics or partitions that are not cached. It ignores topics that have just
+// disappeared from the cache, because a broker that still shows them lags behind.
 func (t *Topics) hasNewTopics(resp *kmsg.MetadataResponse) bool {
 	found, _ := parseTopics(resp, &unknownTopics{})
 	t.mu.RLock()
@@ -104,12 +105,13 @@ func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string 
 	return left
 }
 
-// neighbourWait limits the question to another broker, because the questions of clients wait behind it.
+// neighbourWait limits how long kcoord waits for a second broker to confirm that topics are missing. It is short, because the
+// topic lookups of clients wait in the meantime.
 const neighbourWait = 500 * time.Millisecond
 
 // absentAtNeighbour returns those of the missing topics that a second broker does not show either. A sidecar asks only one other
-// broker, because every sidecar does this check. If no broker answers, it returns all the topics, because a live broker cannot be
-// reached while its sidecar is down.
+// broker, because every sidecar does this check. If no other broker answers, all the topics count as missing. The check cannot
+// insist on an answer, because even a live broker is unreachable while its sidecar is down.
 func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataResponseBroker, names []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, neighbourWait)
 	defer cancel()
@@ -132,7 +134,8 @@ func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataR
 	return left
 }
 
-// replacedIn returns the ids of the topics that have another id in the response than in the view.
+// replacedIn finds the topics whose id in the response differs from the cached id. It maps their names to the ids in the
+// response.
 func (t *Topics) replacedIn(resp *kmsg.MetadataResponse) map[string][16]byte {
 	found, _ := parseTopics(resp, &unknownTopics{})
 	t.mu.RLock()
@@ -146,7 +149,7 @@ func (t *Topics) replacedIn(resp *kmsg.MetadataResponse) map[string][16]byte {
 	return ids
 }
 
-// hasOtherID reports whether the view has a topic with the same name and another id.
+// hasOtherID reports whether a cached topic has the same name as this one, but a different id.
 //
 // REQUIRES: mu held.
 func (t *Topics) hasOtherID(topic *Topic) bool {

@@ -39,8 +39,8 @@ type Topics struct {
 	byID    map[[16]byte]*Topic
 	stale   bool // the view is older than MaxAge, or was never filled
 	changes changes
-	// deleting contains the names of deleted topics until OnDeleted has succeeded for them. New topics of these names
-	// are hidden. A name can be deleted several times, so the map counts its deletions.
+	// deleting contains the names of deleted topics until OnDeleted has succeeded for them. Meanwhile, lookups hide a new topic
+	// with such a name. Topics with the same name can be deleted several times, so the map counts the deletions of each name.
 	deleting map[string]int
 
 	verification verification

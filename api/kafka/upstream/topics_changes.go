@@ -27,7 +27,8 @@ type provenDeletion struct {
 	at    time.Time
 }
 
-// keepProven is how long a proven deletion is remembered. It is longer than clients wait for a response.
+// keepProven is how long kcoord remembers a deletion of a topic after its refreshes have proven that deletion. It is longer than
+// clients wait for a response.
 const keepProven = time.Minute
 
 // keepDeletions is how long kcoord remembers that a client has deleted a topic. It is longer than transactions usually last,
@@ -71,8 +72,8 @@ func (d doubt) after(change uint64, deleted bool) doubt {
 
 func (c *changes) doubtsName(name string) bool { return c.latest(name) > 0 }
 
-// doubtsID reports whether a lookup by id must distrust the view's entry for a topic. This ends earlier than for doubtsName,
-// because an id, unlike a name, never refers to a newer topic.
+// doubtsID reports whether a lookup by topic id must distrust the cached entry of a topic. It returns to false sooner than
+// doubtsName, because a name can refer to a newer topic, but an id cannot.
 func (c *changes) doubtsID(name string) bool { return c.latest(name) > c.refreshed }
 
 func (c *changes) latest(name string) uint64 { return max(c.ofAll.change, c.byName[name].change) }
@@ -128,7 +129,8 @@ func (t *Topics) Changed(deleted bool) {
 	wait.Signal(t.b.changed)
 }
 
-// isCurrent reports whether the view is filled, and was refreshed after the latest change.
+// isCurrent reports whether the cached topics are up to date: they are not stale, and were refreshed after the latest change by a
+// client.
 func (t *Topics) isCurrent() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

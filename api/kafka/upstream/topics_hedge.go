@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// hedgeAfter is how long Verify waits for Broker.run before it also asks another broker.
+// hedgeAfter is how long Verify waits for the first broker's answer before it also asks another broker.
 const hedgeAfter = 100 * time.Millisecond
 
 var errUnchanged = errors.New("upstream: another broker shows the same topic ids as the view")
 
-// askHedged is like Ask, but fails if a second broker does not show a topic that the view contains. If the answer is late, it
-// also asks another live broker, and succeeds if that broker shows the same topic ids as the view.
+// askHedged is like Ask, with two differences. It fails if a second broker does not show a topic that is in kcoord's view of the
+// topics. And if the answer is late, it sends the same question to another live broker. That broker's answer suffices if it has
+// the same topic ids as the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
 	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // the other broker may be the one that lags
 		return t.ask(ctx, &question{names: names, needsAgreement: true})

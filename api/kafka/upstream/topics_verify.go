@@ -10,8 +10,9 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// verifiedFor is how long Verify reuses an answer, from the start of its question. It limits the brokers' load. It must
-// be shorter than the time to create a deleted topic again, and Kafka's controller lingers for 25 ms before each write.
+// verifiedFor is how long Verify reuses a broker's answer, counted from the start of the request. The reuse limits the load on
+// the brokers. verifiedFor must be shorter than the time that it takes to create a deleted topic again. That takes at least 25
+// ms, because Kafka's controller waits that long before each write.
 const verifiedFor = 20 * time.Millisecond
 
 // verification is the state of Verify. Topics.mu guards it.
@@ -51,10 +52,11 @@ func (t *Topics) verify(ctx context.Context, names []string) error {
 	}
 }
 
-// mayEndSoon reports whether an error is usual just after a topic was created again.
+// mayEndSoon reports whether an error is probably temporary. Such errors are usual just after a topic was deleted and created
+// again.
 func mayEndSoon(err error) bool { return errors.Is(err, errDeleting) || errors.Is(err, errDisputed) }
 
-// askUnverified asks for the names without a recent answer.
+// askUnverified asks the brokers about those of the named topics that they have not confirmed recently.
 func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	began := time.Now()
 	names, err := t.unverified(names, began)
@@ -106,14 +108,14 @@ func (t *Topics) IsSilent() bool {
 	return t.verification.isSuspended || t.down != nil
 }
 
-// canMoveOn reports whether another broker could refresh the view.
+// canMoveOn reports whether kcoord could ask another broker for the topics if the current one does not answer.
 func (b *Broker) canMoveOn() bool { return b.gateway() && len(b.Live()) > 1 }
 
 // maxSilencePause is the longest time between two timeouts that still count as the same outage of the brokers.
 const maxSilencePause = time.Minute
 
-// noteSilence handles a question that has timed out. It makes later calls of Verify fail at once, unless the link may still move
-// to another broker.
+// noteSilence records that a request for topics has timed out. Later calls of Verify then fail at once, unless kcoord may still
+// switch to another broker.
 func (t *Topics) noteSilence() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

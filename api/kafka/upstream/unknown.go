@@ -36,7 +36,8 @@ func (u *unknownTopics) add(name *string, id [16]byte, err error) {
 	}
 }
 
-// addDeleting adds a topic that is hidden until the offsets of a deleted topic of the same name have been deleted.
+// addDeleting adds a topic that was deleted and created again. The new topic stays hidden until the committed offsets of the old
+// one are deleted.
 func (u *unknownTopics) addDeleting(name string, id [16]byte) {
 	u.add(&name, id, fmt.Errorf("topic %q was deleted and %w", name, errDeleting))
 }

@@ -45,8 +45,9 @@ func countPartitions(t *kmsg.MetadataResponseTopic) (n int32) {
 	return n
 }
 
-// update updates the view with the topics in a response. It returns the topics that were recreated: their name has a new id. It
-// adds topics to the argument unknown if the response could not describe them, or if they are still hidden.
+// update applies a Metadata response to the cached topics. It returns the topics that were recreated, which means that their name
+// has a new id. It adds a topic to the argument unknown if the response has an error for it, or if the topic stays hidden while
+// the deletion of its predecessor is being reported.
 func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (replaced map[string][16]byte) {
 	found, absent := parseTopics(resp, unknown)
 	replaced = map[string][16]byte{}

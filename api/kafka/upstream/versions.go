@@ -89,9 +89,9 @@ func (l *link) start(ctx context.Context, versions []int16) error {
 	return l.logIn(ctx)
 }
 
-// startWithOldest is like start, but sends the versions of ApiVersions in rising order on one connection. It falls back to an
-// older version only if the broker closes this connection after it has worked. So kcoord does not lose sight of the features
-// merely because a broker has restarted.
+// startWithOldest is like start, but tries the versions of ApiVersions from the oldest to the newest, on one connection. It falls
+// back to an older version only if the broker closes a connection that has already worked. So a broker's restart alone does not
+// cause a fallback, which would hide the cluster's features from kcoord.
 func (l *link) startWithOldest(ctx context.Context, versions []int16) error {
 	if err := l.redial(ctx); err != nil {
 		return err

@@ -114,7 +114,8 @@ func (r *Reader) HasArrived() bool {
 	return r.HasBuffered()
 }
 
-// HasArrivedAfter is like HasArrived for the bytes behind the next n, which Peek has returned.
+// HasArrivedAfter reports whether more than n unconsumed bytes have arrived. It does not wait. The caller must have got the first
+// n bytes from Peek.
 func (r *Reader) HasArrivedAfter(n int) bool {
 	if r.end-r.start == n && (r.end < len(r.buf) || r.makeRoom() == nil) {
 		r.end += r.readArrived(r.buf[r.end:])
@@ -163,7 +164,8 @@ func (r *Reader) FrameSize(limit int) (int, error) {
 	return int(n), nil
 }
 
-// tooLarge explains a large length. Its four bytes may be the start of another protocol.
+// tooLarge returns the error for a frame whose length prefix exceeds the limit. It checks whether these four bytes are really the
+// start of TLS or HTTP.
 func tooLarge(b []byte) error {
 	switch {
 	case b[0] == 0x16 && b[1] == 3: // a handshake of SSL 3 or TLS

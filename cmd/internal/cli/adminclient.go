@@ -87,7 +87,7 @@ func (a *AdminFlags) CallAPI(ctx context.Context, f func(context.Context, API) e
 	return a.StreamAPI(ctx, f)
 }
 
-// Call makes one call within CallTimeout. It is for commands whose number of calls grows with the data.
+// Call makes one call with its own CallTimeout. It is for commands that make too many calls to share one timeout.
 func Call[Req, Resp any](ctx context.Context, method func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req, options ...grpc.CallOption) (Resp, error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()

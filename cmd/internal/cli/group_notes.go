@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// NotesOf says which rules apply to a group, and when it will have caught up.
+// NotesOf returns notes about a group for the user. They say how the setting lag.rules affects the group, and when the group will
+// have caught up.
 func NotesOf(g *adminpb.DescribedGroup) (notes []string) {
 	if g.GetIgnored() {
 		return []string{"kcoord ignores this group, so it has no findings and fires no alerts. The setting lag.rules decides that. By default it ignores the groups of Kafka's console tools."}

@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// messageWriter writes the same JSON as writeJSON does for messageNode. It builds no tree, which would take gigabytes
-// for a million groups.
+// messageWriter writes a message as JSON. The output is the same as from converting the message with messageNode and passing the
+// tree to writeJSON. But messageWriter builds no tree, which would take gigabytes for a million groups.
 type messageWriter struct {
 	w   io.Writer
 	b   bytes.Buffer

@@ -47,7 +47,8 @@ func (a *AdminFlags) WarnIfMisspelt(ctx context.Context, id string) {
 	}
 }
 
-// groupHint returns a suggest.Hint among the groups of both owners, and the deleted ones.
+// groupHint suggests a group with a name similar to id, as a suggest.Hint. It considers the groups of kcoord and of the broker,
+// and deleted groups.
 func (a *AdminFlags) groupHint(ctx context.Context, id string) string {
 	ctx, cancel := context.WithTimeout(ctx, suggestionTimeout)
 	defer cancel()

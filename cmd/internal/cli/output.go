@@ -28,8 +28,8 @@ func (a *AdminFlags) PrintData(m proto.Message) error {
 	return writeMessage(os.Stdout, m.ProtoReflect())
 }
 
-// writeYAML writes the same YAML as WriteData does for messageNode. It encodes long lists in parts, because their tree
-// would take gigabytes.
+// writeYAML writes a message as YAML. The output is the same as from converting the message with messageNode and passing the tree
+// to WriteData. But writeYAML encodes long lists in parts, because their whole tree would take gigabytes.
 func writeYAML(w io.Writer, m protoreflect.Message) error {
 	const part = 500
 	header := 0 // lines to skip: the start of the document, and the key of a list that continues

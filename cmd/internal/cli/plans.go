@@ -41,8 +41,8 @@ func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans 
 	return applyChecked(ctx, a, f, plans...)
 }
 
-// CheckPlans returns an error if kcoord would refuse one of the plans that it has just made. In a dry run, consumers may
-// be running, so members and their newer offsets only get warnings.
+// CheckPlans returns an error if kcoord would refuse to apply one of the plans that it has just made. During a dry run, consumers
+// may still be running. So a dry run only warns if a group has members, or has committed since the plan was made.
 func CheckPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan, isDryRun bool) error {
 	var warnings GroupWarnings
 	defer warnings.Print()
@@ -94,8 +94,8 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	return applyChecked(ctx, a, f, plan)
 }
 
-// Check calls CheckOffsets. If a read-only API refuses the plan as too large, Check lets the plan pass, because ApplyOffsets
-// makes the same checks. In that case it adds a warning to the response if warns is set.
+// Check calls CheckOffsets. A read-only API may refuse to check a large plan. Check then returns no error, because ApplyOffsets
+// makes the same checks later. If warns is set, the response then has a warning that the plan was not checked.
 func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns bool) (*adminpb.CheckOffsetsResponse, error) {
 	if proto.Size(req) > admin.MaxMessage {
 		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
@@ -111,7 +111,8 @@ func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns 
 	return resp, nil
 }
 
-// newGroupWarning warns if a plan creates its group. If the command has few plans, it suggests a similar name.
+// newGroupWarning returns a warning if a plan would create its group. The argument plans is the number of the command's plans. If
+// it is small, the warning suggests an existing group with a similar name.
 func newGroupWarning(ctx context.Context, a *AdminFlags, plan *adminpb.OffsetsPlan, plans int) []string {
 	if !plan.GetCreatesGroup() {
 		return nil
@@ -205,7 +206,8 @@ func warnAtInterrupt(ctx context.Context, warning string) (stop func()) {
 	}
 }
 
-// describeOutcome returns the end of a sentence about a plan.
+// describeOutcome puts the result of applying a plan into words, such as "was applied". The caller supplies the subject of the
+// sentence.
 func describeOutcome(err error) string {
 	switch {
 	case err == nil:

@@ -5,7 +5,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// FormatSuccessor names the member that has got the partitions of a refused commit.
+// FormatSuccessor formats the successor of a member whose commit was refused. That is the member that has taken over its
+// partitions.
 func FormatSuccessor(a *adminpb.Actor) string {
 	text := "followed by: member " + a.GetMemberId()
 	if a.GetClientId() != "" {

@@ -45,8 +45,8 @@ func (a API) EarlierNow(ctx context.Context) (time.Time, error) {
 	return now, err
 }
 
-// ParseRecordTime is like ParseTime for a time that selects records. A relative time counts from EarlierNow. A full date
-// stays as it is, because records have the times of their producers.
+// ParseRecordTime is like ParseTime, for a time that is compared with the timestamps of records. A relative time counts back from
+// EarlierNow. A full date is not adjusted to any clock, because the timestamps come from the producers' clocks.
 func (a API) ParseRecordTime(ctx context.Context, flag, value string) (time.Time, error) {
 	at, err := ParseTime(flag, value, time.Now())
 	if err != nil {

@@ -21,8 +21,8 @@ type limit struct {
 	// unknown is the value that kcoord uses until a broker has answered. It is empty if the default cannot harm a client
 	// meanwhile.
 	unknown string
-	// whileUnknown is set only for a retention time. It describes the effect of the value in the field unknown, which stays in
-	// use until all brokers have shown their own value.
+	// whileUnknown is set only for a retention time. For such a setting, kcoord keeps using limit.unknown until all brokers have
+	// shown their own value. whileUnknown describes the effect of that to the user.
 	whileUnknown string
 }
 
@@ -54,7 +54,8 @@ func higherOrNone() limit {
 	return limit{direction: "higher", exceeds: func(a, b string) bool { return size(a) > size(b) }}
 }
 
-// allowing is for settings that allow a list of things. Their defaults allow all that kcoord can do.
+// allowing returns the limit for a setting whose value lists what is allowed. The default of such a setting allows everything
+// that kcoord supports.
 func allowing(things func(value string) []string) limit {
 	return limit{exceeds: func(a, b string) bool {
 		return slices.ContainsFunc(things(a), func(thing string) bool { return !slices.Contains(things(b), thing) })

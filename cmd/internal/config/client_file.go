@@ -129,7 +129,7 @@ func (f *clientFile) whyUnused(a clientAlias, s Setting) string {
 	return ""
 }
 
-// rivalOf returns the key that takes the place of an alias, or "".
+// rivalOf returns a key in the file that takes precedence over the alias a, or "" if the file sets no such key.
 func (f *clientFile) rivalOf(a clientAlias) string {
 	for _, key := range append([]string{a.key}, a.rivals...) {
 		if key != a.name && f.isSet[key] {

@@ -34,7 +34,8 @@ type Config struct {
 	TakesPort  bool   // a sidecar holds the ports of its listeners only while the broker listens at their upstreams
 	BrokerUser string // the name or number of the user that a sidecar's broker runs as; "" if not set
 
-	// Listeners is empty only with WatchesOnly. Listen, Advertise and the gateway's ports above are those of the first one.
+	// Listeners is empty only if WatchesOnly is set. The fields Listen, Advertise and the gateway's ports above describe the
+	// first listener.
 	Listeners []Listener
 	Account   Upstream // the keys upstream.* without a listener's prefix
 
@@ -93,7 +94,7 @@ type Config struct {
 
 	// Ignored lists keys in the properties file that only concern the broker or its plugins.
 	Ignored []string
-	// propertiesFile is the path of that file, or "". Only Load sets it.
+	// propertiesFile is the path of the properties file, or "". Only Load sets it.
 	propertiesFile string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
 	Unsupported []string
@@ -130,8 +131,8 @@ type Sources struct {
 	YAML       string    // path of a YAML file, or ""
 	Properties string    // path of a properties file, or ""
 	Defaults   []Setting // settings that replace the defaults of some keys; their Source is ""
-	// CommandConfig is the path of a Kafka client's properties file, or "". The file sets kcoord's account, and only flags
-	// override it. The exceptions are its broker addresses and librdkafka's keys, which every other source overrides.
+	// CommandConfig is the path of a Kafka client's properties file, or "". The file configures kcoord's account at the brokers.
+	// In general, only flags override its values. But any other source overrides its broker addresses and its librdkafka keys.
 	CommandConfig string
 	// WatchesOnly means that kcoord has no clients. The settings of their listeners then have no effect.
 	WatchesOnly bool

@@ -183,7 +183,8 @@ func markedName(k *Key) string {
 	return name
 }
 
-// choices returns a sentence with the allowed words of a key, unless its description names all except the default.
+// choices returns a sentence that lists the allowed values of a key. It returns "" if the key's description already mentions
+// every value other than the default.
 func choices(k *Key) string {
 	isNew := func(word string) bool { return word != k.Default && !strings.Contains(k.Doc, "`"+word+"`") }
 	if !slices.ContainsFunc(k.choices, isNew) {

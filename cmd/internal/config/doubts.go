@@ -10,7 +10,8 @@ import (
 // These patterns match values that are probably mistakes. The values are valid, and earlier releases have accepted them, so they
 // cause warnings and not errors.
 var (
-	// Names such as $ConnectionString and Outer$Inner are meant as they are written.
+	// shellVariable matches variables that a shell or a template has failed to expand. It does not match names such as
+	// $ConnectionString and Outer$Inner, which are meant literally.
 	shellVariable = regexp.MustCompile(`\$[A-Z_][A-Z0-9_]+\b|\$[({]|%[A-Z_]{3,}%|\{\{`)
 	// A password may contain any characters, so it counts as a variable only if the whole value looks like one.
 	secretVariable = regexp.MustCompile(`(^|")\$\{?[A-Z_][A-Z0-9_]+\}?("|$)`)

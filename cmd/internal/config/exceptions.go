@@ -19,7 +19,8 @@ var (
 	anyPolicy = regexp.MustCompile(`(?i)=(allow|warn|deny)`)
 	// A space also ends an exception, because YAML folds lines into spaces.
 	endOfException = regexp.MustCompile(anyPolicy.String() + `[,\s\pZ]`)
-	// foldedEntry matches a line with a misspelled policy that YAML has joined to the next one.
+	// foldedEntry matches two entries that have merged into one name. That happens if the first has a misspelled policy, and YAML
+	// joins their lines.
 	foldedEntry = regexp.MustCompile(`=\s*\w+\s`)
 	// patternSigns matches a repeated class, as in .* and [0-9]+, and parentheses around |, [ or \.
 	patternSigns = regexp.MustCompile(`(\.|\]|\\[dw])[*+{]|\(.*[|[\\].*\)`)
@@ -71,7 +72,8 @@ func groupPattern(name string) *regexp.Regexp {
 	return compiled.Regexp()
 }
 
-// doubtExceptions explains why an entry probably matches other names than its author meant. Otherwise it returns "".
+// doubtExceptions looks for an entry in the list that probably does not match the names that its author meant. It returns an
+// explanation for the first such entry, or "".
 func doubtExceptions(list string, hasPatterns bool) string {
 	exceptions, _ := parseExceptions(list) // an invalid list gets an error instead
 	for i, e := range exceptions {

@@ -1,6 +1,7 @@
 package config
 
-// FeaturesScope is the setting features.scope. Pass upgrade.Finalized.PrefersCluster to its methods.
+// FeaturesScope is the setting features.scope. It decides whether the tool kafka-features acts on the Kafka cluster's features or
+// only on kcoord's. The argument prefersCluster of its methods must be upgrade.Finalized.PrefersCluster.
 type FeaturesScope string
 
 const (

@@ -102,7 +102,8 @@ var errValue = errors.New("config: not allowed")
 
 const minInt32, maxInt32 = math.MinInt32, math.MaxInt32
 
-// forever replaces longer durations, which Kafka's users write for "never". Sums of two durations cannot overflow.
+// forever is the upper limit for durations. Kafka's users write huge values to mean "never", and forever replaces them. It is
+// small enough that the sum of two durations cannot overflow.
 const forever = 100 * 365 * 24 * time.Hour
 
 func number(s string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(s), 10, 64) }

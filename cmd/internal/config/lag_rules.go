@@ -86,7 +86,8 @@ func splitPatterns(list string) (entries []string) {
 	return entries
 }
 
-// doubtLagRules is like DoubtPattern, for all patterns of the list.
+// doubtLagRules calls DoubtPattern for each pattern in a list of lag rules. It returns a warning about the first pattern that
+// looks like a mistake, or "".
 func doubtLagRules(list string) string {
 	for _, entry := range splitPatterns(list) {
 		pattern, _ := cutRule(entry)

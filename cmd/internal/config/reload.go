@@ -72,8 +72,9 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	return running, changes
 }
 
-// hasSameUsers reports whether kcoord's account keeps its user name on all listeners in next. If a user changes, its new secrets
-// must also wait for the restart: open connections keep their user, and a new password does not fit the old name.
+// hasSameUsers reports whether kcoord's account has the same user name in c and in next, on all listeners. A new user name takes
+// effect only after a restart, so its secrets must wait for the restart too. Open connections keep their user, and the new
+// password does not fit the old name.
 func (c Config) hasSameUsers(next Config) bool {
 	return c.Account.SASL.IsSameUser(next.Account.SASL) && slices.EqualFunc(c.Listeners, next.Listeners, func(a, b Listener) bool {
 		return a.Name == b.Name && a.Upstream.SASL.IsSameUser(b.Upstream.SASL)
@@ -109,8 +110,8 @@ type Explanation struct {
 	Unsupported                 bool   // kcoord checks the value but does not use it yet
 	Kafka                       bool   // Kafka has the same key
 	Literal                     bool   // the value is a number, or true or false
-	// Follows is "higher" or "lower" if the key is not set, and kcoord serve adopts a broker's value that is higher or lower than
-	// the default.
+	// Follows is set if the key has no explicit value, and kcoord serve may take the value from a broker instead of the default.
+	// It is "higher" or "lower", depending on which of the broker's values kcoord adopts.
 	Follows string
 }
 

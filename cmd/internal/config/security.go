@@ -39,7 +39,8 @@ type Upstream struct {
 	SASL           login.Settings
 	Spelling       Spelling // for errors
 
-	// BrokerUser must own the sockets at BrokerAddresses. It is empty without sidecar.broker.user.
+	// BrokerUser is the operating system user that must own the listening sockets at BrokerAddresses. It is empty unless
+	// sidecar.broker.user is set.
 	BrokerUser      string
 	BrokerAddresses []string
 	// Shared is the listener of kcoord whose port the broker uses until the broker moves to Servers. It is nil without

@@ -54,8 +54,8 @@ type BrokersFile struct {
 	settings []Setting
 }
 
-// ReadBrokersFile reads only the properties file again, so that a mistake in kcoord's own file hides nothing. Without such a
-// file, the result is empty.
+// ReadBrokersFile reads the broker's properties file again. It does not read kcoord's own file, so that a mistake there cannot
+// hide a change of the broker's settings. The result is empty if no properties file is configured.
 func (c Config) ReadBrokersFile() (f BrokersFile, err error) {
 	if c.propertiesFile == "" {
 		return f, nil

@@ -35,8 +35,8 @@ type spelledError struct {
 func (e spelledError) Error() string { return e.text }
 func (e spelledError) Unwrap() error { return e.cause }
 
-// spellKeys sets the account's Spelling from the settings in effect. A key that is not set is spelled for the source that sets
-// the security protocol, because the user would add it there.
+// spellKeys sets the account's Spelling from the settings in effect. A key that the user has not set is spelled as in the file or
+// flag that sets the security protocol, because the user would add the key there.
 func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 	protocol, hasProtocol := settings[accountPrefix+protocolKey]
 	isInFile := protocol.clientKey != ""

@@ -55,7 +55,8 @@ func (f sslFamily) keystoreKeys() []Key {
 	}
 }
 
-// keys returns the whole family. The parameter lists the values of ssl.client.auth, which only servers have.
+// keys returns all ssl.* keys with the family's prefix. The argument clientAuth lists the allowed values of ssl.client.auth. Only
+// servers have that key, so it is left out if the list is nil.
 func (f sslFamily) keys(clientAuth ...string) []Key {
 	p := f.prefix + "ssl."
 	keys := append(f.keystoreKeys(),

@@ -29,7 +29,8 @@ func blankChecksum(text string) string {
 	return strings.NewReplacer("0", " ", "1", "\t").Replace(bits)
 }
 
-// withComment returns the content of metaFile. The comment has no "=", because 0.2.0 would take it for an entry.
+// withComment returns the content of metaFile: a comment with the checksum, and then the entries. The comment contains no "=",
+// because release 0.2.0 would take it for an entry.
 func withComment(entries string) string {
 	return "# checksum " + hexChecksum(entries) + " (delete this line if you edit the file)\n" + entries
 }

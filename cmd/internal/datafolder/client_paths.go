@@ -6,9 +6,11 @@ import (
 	"strings"
 )
 
-// pathsFile lists the steps of a client's way to the coordinator that have worked when this node tried them. Its first line
-// describes the listeners. Its only effect is that a listed step raises an alarm if it stops answering. So backups leave the file
-// out, and an operator may delete it.
+// pathsFile remembers the results of this node's self-test, which follows a client's way to the coordinator step by step. The
+// first line describes the listeners, and each further line is a step that has worked.
+//
+// The file's only effect is that a listed step raises an alarm if it stops answering. So backups leave the file out, and an
+// operator may delete it.
 const pathsFile = "client-paths"
 
 // WorkedPaths returns the steps that RememberPaths has stored. It returns nil if they were stored for other listeners.

@@ -19,8 +19,8 @@ const (
 	// TxnShardsFile contains the number of shards for transactional ids. It is missing in data folders of early
 	// versions of kcoord, which had no transactions.
 	TxnShardsFile = "transaction.state.log.num.partitions"
-	// LogFolder contains the coordinator's log. It is created before ShardsFile. So if only LogFolder is missing, the
-	// log was lost.
+	// LogFolder contains the coordinator's log. It is created before ShardsFile. So if ShardsFile exists and LogFolder does not,
+	// the log was lost.
 	LogFolder = "coordinator"
 	// DowngradesFolder contains the checkpoints and reports of downgrades.
 	DowngradesFolder = "downgrades"
@@ -67,7 +67,8 @@ func ClaimShards(folder, name string, shards int) error {
 	return nil
 }
 
-// PrefersCluster returns upgrade.Finalized.PrefersCluster without opening the log. It is true for a new folder.
+// PrefersCluster reports whether requests from kafka-features apply to the whole cluster by default. That is
+// upgrade.Finalized.PrefersCluster, but this function does not open the log. It returns true for a new folder.
 func PrefersCluster(folder string) bool {
 	_, err := os.Stat(filepath.Join(folder, prefersClusterFile))
 	return err == nil || !IsUsed(folder)
@@ -85,11 +86,12 @@ func RememberPrefersCluster(folder string, prefers bool) error {
 	return os.Remove(file)
 }
 
-// firstEpoch precedes the epochs of a new folder. It has nine digits, so that epochFile keeps its length: see overwrite.
+// firstEpoch is the value above which the coordinator epochs of a new folder begin. It has nine digits, so that epochFile keeps
+// its length and can be changed in place on a full disk: see overwrite.
 const firstEpoch = 100_000_000
 
-// NextEpoch returns a coordinator epoch that is higher than the stored one and than seen, and stores it. Brokers refuse
-// transaction markers with a lower epoch than they have seen.
+// NextEpoch stores and returns a new coordinator epoch. It is higher than both the stored epoch and the argument seen. Brokers
+// refuse a transaction marker if they have already had one with a higher coordinator epoch.
 func NextEpoch(folder string, seen int32) (int32, error) {
 	next, err := LowestEpoch(folder, seen)
 	if err != nil {
@@ -104,8 +106,8 @@ func NextEpoch(folder string, seen int32) (int32, error) {
 	return next, err
 }
 
-// overwrite changes a file in place, which takes no space. That is atomic if the text fits into one sector, and has the
-// file's length.
+// overwrite changes a file in place, which needs no free disk space. The text must have the same length as the file. The change
+// is atomic if the text fits into one sector.
 func overwrite(file, text string) error {
 	if info, err := os.Stat(file); err != nil || info.Size() != int64(len(text)) {
 		return errors.ErrUnsupported
@@ -118,7 +120,8 @@ func overwrite(file, text string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// LowestEpoch returns the result of NextEpoch without storing it. A quorum stores its epoch in its log.
+// LowestEpoch returns the coordinator epoch that NextEpoch would return, but does not store it. A quorum uses this, because it
+// stores its epoch in its log.
 func LowestEpoch(folder string, seen int32) (int32, error) {
 	file := filepath.Join(folder, epochFile)
 	text, err := readNumber(file)
@@ -139,7 +142,7 @@ func LowestEpoch(folder string, seen int32) (int32, error) {
 	return int32(next), nil
 }
 
-// writeDurably replaces a file atomically and syncs it. On a full disk it uses the reserve.
+// writeDurably replaces a file atomically and syncs it. On a full disk, it uses the space that kcoord has reserved.
 func writeDurably(file, text string) error {
 	return diskspace.Folder(filepath.Dir(file)).Write(func() error { return replaceFile(file, text) })
 }

@@ -63,7 +63,7 @@ func (m meta) write(folder string) error {
 	return writeDurably(filepath.Join(folder, metaFile), withComment(m.format()))
 }
 
-// format returns the entries as readMeta finds them.
+// format returns the entries as the text of metaFile, which readMeta parses.
 func (m meta) format() string {
 	var text strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(m)) {
@@ -74,7 +74,7 @@ func (m meta) format() string {
 	return text.String()
 }
 
-// remembering lets several goroutines of a server change metaFile.
+// remembering serializes the changes of metaFile, because several goroutines of a server may make them.
 var remembering sync.Mutex
 
 // remember sets one key of metaFile.
@@ -91,7 +91,8 @@ func remember(folder, key, value string) error {
 
 func (m meta) isFormatted() bool { return m[votersKey] != "" }
 
-// belongsToKafka reports whether Kafka wrote the file. kcoord stores a node id only together with the voters.
+// belongsToKafka reports whether Kafka wrote the file. The sign is a node id without a list of voters, because kcoord always
+// stores the two together.
 func (m meta) belongsToKafka() bool {
 	return !m.isFormatted() && (m[nodeKey] != "" || m["broker.id"] != "")
 }

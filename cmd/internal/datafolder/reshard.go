@@ -105,7 +105,8 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 	return nil
 }
 
-// moveHistory copies the records that are in the wrong shard to the right one. With deletes, it deletes the originals instead.
+// moveHistory copies the history records that are in the wrong shard to the right one. If the argument deletes is true, it copies
+// nothing, and deletes the misplaced records instead.
 func moveHistory(b storage.Backend, used, shards int, deletes bool) error {
 	for from := range storage.ShardID(used) {
 		log, err := b.Open(from, func(storage.Offset, error) {})

@@ -160,8 +160,9 @@ func RestoredUntil(folder string) time.Time {
 // Close deletes the staged log unless it was committed, and unlocks the data folder.
 func (s *Staged) Close() error { return s.log.Close() }
 
-// leaveQuorum keeps a formatted folder from starting until its next membership is written, and returns that membership.
-// Otherwise a crash could leave a node with its old identity, but without its vote and its acknowledged entries.
+// leaveQuorum marks the folder of a quorum's node as being restored, and returns its new membership. The node cannot start until
+// that membership is written. Otherwise a crash could leave the node with its old identity, but without its vote and its
+// acknowledged entries.
 func leaveQuorum(folder string) (*Membership, error) {
 	meta, err := readMeta(folder)
 	if err != nil || !meta.isFormatted() {

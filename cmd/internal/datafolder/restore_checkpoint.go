@@ -45,8 +45,9 @@ type Undo struct {
 	LastEntry raftlog.Position
 }
 
-// StageUndo stages a copy of a data folder's log. From a checkpoint, it restores only the version and the data that the downgrade
-// has lost. So offsets, transactions and private records keep their latest state, and agree with each other.
+// StageUndo stages a copy of a data folder's log in which a downgrade is undone. It takes only two things from the checkpoint:
+// the version, and the data that the downgrade has removed. So offsets, transactions and kcoord's private records keep their
+// latest state, and agree with each other.
 func StageUndo(folder, checkpoint string) (*Undo, error) {
 	log := filepath.Join(folder, LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); errors.Is(err, storage.ErrLocked) {
@@ -74,7 +75,8 @@ func StageUndo(folder, checkpoint string) (*Undo, error) {
 		u.KeptAs = log + ".unusable-" + time.Now().UTC().Format("20060102T150405.000Z")
 		u.log.KeepReplaced(u.KeptAs)
 	}
-	// An unreadable log must not prevent its restore. The brokers' markers then raise the epoch.
+	// Ignore an error, because an unreadable log must not prevent the restore. In that case, the epoch is raised later from the
+	// markers at the brokers.
 	if st, err := raftlog.ReadState(vfs.Default, log); err == nil {
 		u.epoch = max(u.epoch, st.Epoch)
 	}
@@ -160,8 +162,8 @@ func shardsWithNames(b *pebblelog.Backend) (map[storage.ShardID]metadataversion.
 	}, func(int) {})
 }
 
-// RestoredIsLatest reports whether the folder's latest restore has kept the node's own log, while the whole quorum was stopped
-// for that restore.
+// RestoredIsLatest reports whether two things were true of the folder's latest restore: it kept the node's own log, and the whole
+// quorum was stopped for it.
 func RestoredIsLatest(folder string) bool {
 	meta, _ := readMeta(folder)
 	return meta[latestKey] == "true"

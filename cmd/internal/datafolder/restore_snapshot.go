@@ -25,8 +25,9 @@ func IsSnapshot(path string) bool {
 	return (err == nil && info.IsDir()) || pebblelog.HasDatabase(vfs.Default, filepath.Clean(path))
 }
 
-// RestoreSnapshot is like RestoreBackup for a copy of a data folder, or for the LogFolder in such a copy. If the folder is
-// that copy, or has the same log, it is restored in place. A formatted folder then keeps its node id: see Staged.Commit.
+// RestoreSnapshot is like RestoreBackup, but path names a copy of a data folder, or the LogFolder inside such a copy. If the
+// destination folder is that copy itself, or has the same log, it is restored in place. In that case, a formatted folder keeps
+// its node id: see Staged.Commit.
 func RestoreSnapshot(folder, path string, node int32) (d backup.Description, m *Membership, err error) {
 	snapshot, err := findSnapshot(path)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
 
-// Survivor is a stopped node of a quorum, with a staged copy of its log in which all stored entries are applied.
+// Survivor is a stopped node from which a quorum can be recovered. It has a temporary copy of the node's log, in which all stored
+// entries are applied.
 type Survivor struct {
 	*Staged
 	Membership Membership

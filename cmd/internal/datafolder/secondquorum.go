@@ -10,8 +10,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// secondQuorumFile marks a folder whose quorum has yielded to another one. It contains the folder's directory id and the
-// cause. A restore gives the folder a new directory id, and the mark then no longer applies.
+// secondQuorumFile marks a data folder that must not serve again, because its quorum has given way to another quorum. The file
+// contains the folder's directory id and the cause. A restore gives the folder a new directory id, and the mark then no longer
+// applies.
 const secondQuorumFile = "second.quorum"
 
 // MarkSecondQuorum keeps a folder from serving again. It always returns an error for the operator.

@@ -17,16 +17,18 @@ import (
 )
 
 const (
-	// partTimeout exceeds the times for which kcoord waits for a leader or a broker, so that it can name the cause.
+	// partTimeout limits the calls that collect the parts of the status. It is longer than kcoord's own waits for a leader or a
+	// broker, so that kcoord has time to answer with the cause of a failure.
 	partTimeout = 8 * time.Second
 	// surveyInterval is the shortest pause between two surveys while kcoord computes the lag.
 	surveyInterval = 200 * time.Millisecond
-	// freshPatience is how long a Reader waits for findings that are newer than its call, if it has older ones.
+	// freshPatience is how long a Reader waits for kcoord to compute new findings, if the available ones are older than the
+	// Reader's call.
 	freshPatience = time.Second
 	// restartPatience is how long a Reader waits for complete findings. They may be incomplete for a moment, because a broker's
 	// partitions are unreachable while the broker or its sidecar restarts.
 	restartPatience = 3 * time.Second
-	// nodeTimeout exceeds the time for which another node waits for its broker.
+	// nodeTimeout limits a call to another node of the quorum. It is longer than that node's own wait for its broker.
 	nodeTimeout = 4 * time.Second
 )
 
@@ -110,7 +112,8 @@ func (r Reader) ask(ctx context.Context) (*answers, error) {
 	return a, context.Cause(ctx)
 }
 
-// askForParts makes its calls concurrently. It does not wait for a broker that is known to be down.
+// askForParts collects the parts of the status with concurrent calls. If the brokers are known to be down, it does not wait for
+// them.
 func (r Reader) askForParts(ctx context.Context, a *answers) {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
@@ -169,7 +172,8 @@ func (r Reader) askOthers(ctx context.Context, quorum *adminpb.DescribeQuorumRes
 	return others
 }
 
-// survey repeats its call while kcoord computes the findings. If that takes too long, it returns the latest survey.
+// survey calls SurveyGroups. If mayWait is set, it repeats the call while kcoord is still computing the findings. If that takes
+// too long, it returns the latest response.
 func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGroupsResponse, error) {
 	req, began := &adminpb.SurveyGroupsRequest{Limit: 1, JoinAccidents: true}, time.Now()
 	latest, err := api.SurveyGroups(ctx, req)

@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// handoverTime lets all nodes notice that a leader has resigned. A second attempt then waits for the next leader.
+// handoverTime is the pause before the status is read again, if an election has interrupted the first attempt. It lets all nodes
+// notice that the leader has resigned, so that the second attempt waits for the next leader.
 const handoverTime = 250 * time.Millisecond
 
 // Reader computes the status of a kcoord.

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/server/clientpath"
 )
 
-// longSilent is the time without a response from which a node of the quorum needs attention.
+// A node of the quorum needs attention once it has not responded for longSilent.
 const longSilent = 5 * time.Second
 
 // The kinds of problems for a node that does not respond.
@@ -51,10 +51,12 @@ func SilentObserver(node *adminpb.QuorumMember) string {
 	return fmt.Sprintf("%s: start it, or run kcoord quorum remove %d if it is retired", Silence(node), node.GetNodeId())
 }
 
-// IsCheck reports whether a problem's command is kcoord check. It has the node's settings, and needs no flags for the admin API.
+// IsCheck reports whether the command that a problem suggests is kcoord check. That command reads the node's settings, so it
+// needs no flags for the admin API.
 func IsCheck(command string) bool { return strings.HasPrefix(command, "kcoord check") }
 
-// pathProblems lists each fault once, although several nodes may see it.
+// pathProblems returns the faults on the path from clients to kcoord. It lists each fault once, although several nodes may report
+// it.
 func pathProblems(a *answers) (all []*adminpb.Problem) {
 	for _, c := range a.conditions() {
 		for _, f := range c.GetPathFaults() {
@@ -85,7 +87,7 @@ func notVerified(a *answers) (all []string) {
 	return all
 }
 
-// ownProblems returns the problems that the node which was asked has now.
+// ownProblems returns the current problems of the node that has answered the request.
 func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	check := c.GetCheckCommand()
 	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // the readiness check names the cause

@@ -18,9 +18,10 @@ import (
 const (
 	// longOpen is the age from which a transaction needs attention.
 	longOpen = time.Minute
-	// longMarkerWait exceeds the time in which Kafka replaces a dead leader of a partition.
+	// longMarkerWait is how long a transaction may wait for its markers before it needs attention. It is longer than Kafka takes
+	// to replace the dead leader of a partition.
 	longMarkerWait = 10 * time.Second
-	// maxName limits the columns of a name in a sentence.
+	// maxName limits the width of a group or transactional id in a problem's text, in columns.
 	maxName = 60
 )
 
@@ -66,7 +67,7 @@ func recordProblems(a *answers) (all []*adminpb.Problem) {
 	return append(all, unservedProblems(a.versions.resp)...)
 }
 
-// unservedProblems reports the clients that a downgrade has made fail.
+// unservedProblems reports the clients that kcoord refuses because a downgrade has turned off a feature that they need.
 func unservedProblems(v *adminpb.DescribeVersionsResponse) (all []*adminpb.Problem) {
 	u := v.GetUnserved()
 	command := shell.Command("kcoord upgrade --to %s", u.GetUpgradeTo())

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// summary adds the numbers to a status, and names those that are unknown.
+// summary fills in the counts of a status response, and lists the parts that could not be determined.
 type summary struct {
 	*adminpb.DescribeStatusResponse
 }
@@ -41,7 +41,7 @@ func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
 	return s.DescribeStatusResponse
 }
 
-// noteUnknown does nothing if the reason is empty.
+// noteUnknown records why a part of the status is unknown. It does nothing if the reason is empty.
 func (s summary) noteUnknown(part, reason string) {
 	if reason == "" {
 		return
@@ -54,8 +54,8 @@ func (s summary) noteUnknown(part, reason string) {
 	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})
 }
 
-// addDoubts notes whether the list of transactions in doubt is unknown. A leader of release 0.7.0 cannot list them. That counts
-// only as not verified, so that a quorum stays healthy during an upgrade.
+// addDoubts records in the status if the transactions in doubt could not be listed. A leader of release 0.7.0 can never list
+// them. That case goes into NotVerified instead of Unknown, so that a quorum stays healthy during an upgrade.
 func (s summary) addDoubts(a *answers) {
 	if admin.IsOldLeader(a.inDoubt.err) {
 		s.NotVerified = append(s.NotVerified, "Transactions in doubt are not listed, because "+a.inDoubt.failure()+".")
@@ -153,7 +153,8 @@ func refusedInFindings(survey *adminpb.SurveyGroupsResponse) map[string]bool {
 	return isRefused
 }
 
-// countDenied counts each client once. The list has a row for each of its request versions.
+// countDenied returns how many clients were denied. A client counts once, although the list has a row for each of its request
+// versions.
 func countDenied(list *adminpb.ListOldClientsResponse) int {
 	type client struct{ id, host string }
 	isDenied := map[client]bool{}

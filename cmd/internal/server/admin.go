@@ -18,8 +18,9 @@ const (
 	// without waiting.
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
-	// strangerPatience is the time after which an unauthenticated connection can lose its place to a waiting one. It is short,
-	// because a waiting connection looks silent, and in a flood the connection that has been silent longest is closed first.
+	// strangerPatience is the time after which an unauthenticated connection can be evicted in favor of a waiting one. It must be
+	// short, because a connection looks silent while it waits. During a flood, kcoord first closes the connection that has been
+	// silent longest.
 	strangerPatience = 250 * time.Millisecond
 )
 

@@ -24,7 +24,7 @@ type limitedListener struct {
 	limit int
 	// maxStrangerBytes limits how much a connection may send before it is trusted. 0 means no limit.
 	maxStrangerBytes int
-	// strangers limits the connections that are read before they are trusted. nil means no limit.
+	// strangers limits how many connections are served before their clients have authenticated. nil means no limit.
 	strangers *strangers.Limit
 
 	mu   sync.Mutex

@@ -28,7 +28,7 @@ func (s *server) checkReady() error {
 	return outageError{err}
 }
 
-// isCutOff reports whether this node lacks a broker while another running voter has one.
+// isCutOff reports whether this node cannot reach a broker while another running voter can.
 func (q *quorumNode) isCutOff() bool {
 	s := q.replica.Status()
 	silent := infoOf(s.Leader).Silent
@@ -41,7 +41,7 @@ func (q *quorumNode) isCutOff() bool {
 // outageError means that the brokers have stopped responding, and that nothing else is wrong with this node.
 type outageError struct{ error }
 
-// checkParts returns the first problem of the node. It calls check for the brokers.
+// checkParts returns the first problem of the node. It uses the argument check to test the connections to the brokers.
 func (s *server) checkParts(check func(*upstream.Broker) error) error {
 	if !s.listening.Load() {
 		return errors.New("kcoord does not accept clients")
@@ -138,8 +138,9 @@ func (s *server) warning() string {
 	return space + other
 }
 
-// readinessWarning returns the result of warning, plus the faults that clients run into. These faults do not fail the readiness
-// check, because a load balancer could then hide the node for good.
+// readinessWarning returns the result of the method warning. If that is empty, it describes a fault that clients run into, if
+// there is one. Such faults do not fail the readiness check, because a load balancer could then take the node out of service for
+// good.
 func (s *server) readinessWarning() string {
 	if ports := s.portsAtBroker(); ports != nil {
 		return cmp.Or(s.warning(), "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))
@@ -175,7 +176,8 @@ func (s *server) reachWarning() string {
 	return ""
 }
 
-// checkAlive returns why a sidecar's broker must stop, or nil. It does not return while a shard hangs.
+// checkAlive is the liveness check. It returns an error if the broker behind this sidecar must stop. It blocks while a shard
+// hangs.
 func (s *server) checkAlive() error {
 	s.awaitShards()
 	<-s.isolation.Judged()

@@ -106,8 +106,8 @@ func (q *quorumNode) otherVoters(status quorum.Status) map[int32][]peerPort {
 	return all
 }
 
-// otherSidecars returns the ports of the other sidecars, by node. A node with an empty log knows no voters, so it uses the other
-// brokers' addresses.
+// otherSidecars returns the client ports of the other sidecars, by node. A node with an empty log does not know the other voters
+// yet. In that case, the result has the addresses that the other brokers advertise.
 func (q *quorumNode) otherSidecars(status quorum.Status) map[int32][]peerPort {
 	all := q.otherVoters(status)
 	if len(all) > 0 {

@@ -103,7 +103,8 @@ func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
 	}
 }
 
-// writeProblems writes the lost and the unassigned records, and the shards and partitions whose lag is unknown or inexact.
+// writeProblems writes the metrics about problems. They count records that are lost or unassigned, and shards and partitions
+// whose lag is unknown or inexact.
 func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	fmt.Fprintf(w, "%s%s %d\n", gaugeDenied.header(), gaugeDenied.name, s.Denied)
 	fmt.Fprintf(w, "%s%s %d\n", gaugeUnread.header(), gaugeUnread.name, s.UnreadShards)

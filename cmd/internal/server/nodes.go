@@ -71,8 +71,9 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}, nil
 }
 
-// connectToCluster returns a sender for the coordinator's requests to the brokers. kcoord watch takes over no transactional ids,
-// so its sender does not read them from an old broker's transaction log.
+// connectToCluster returns a sender for the coordinator's requests to the brokers. Normally the sender can also read
+// transactional ids from the transaction log of an old broker. kcoord watch does not need that, because it takes over no
+// transactional ids.
 func (s *server) connectToCluster() (_ cluster.Sender, disconnect func()) {
 	sender, disconnect := s.upstream.Sender()
 	if s.config.WatchesOnly {

@@ -35,8 +35,8 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	if l.kafka != nil {
 		advertised = s.clientListeners[0].address()
 	}
-	// A signal during startup fails the writes that wait for disk space. A later signal does not, because clients must be drained
-	// first.
+	// If the process gets a stop signal during startup, the writes that wait for disk space fail. After startup, a signal lets
+	// them keep waiting, because the clients must be drained first.
 	waiting, endWaiting := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, endWaiting)()
 	if err := s.openStorage(waiting); err != nil {
@@ -135,8 +135,9 @@ func (s *server) openStorage(ctx context.Context) error {
 }
 
 const (
-	// maxDeferredBytes limits the time to start after a crash. It is enough for 100,000 groups of ten partitions, even if
-	// each commit has only some of them.
+	// maxDeferredBytes limits the records that may wait in the log before they are copied to the key table, and so the time to
+	// start after a crash. It is enough for 100,000 groups of ten partitions, even if each commit covers only some of a group's
+	// partitions.
 	maxDeferredBytes = 192 << 20
 	// maxReplicaDeferredBytes is lower than maxDeferredBytes, because a new leader must copy the rest of a shard's log to the key
 	// table before it serves the shard.

@@ -158,8 +158,8 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	return b
 }
 
-// linger is how long a node keeps serving after its brokers or the leadership have gone to other nodes. Consumers learn of the new
-// leader from their next heartbeat, which most libraries send every three seconds.
+// linger is how long a node keeps serving after other nodes have taken over its leadership, or the clients of its brokers.
+// Consumers learn of the new leader from their next heartbeat, which most libraries send every three seconds.
 const linger = 4 * time.Second
 
 // handOver passes the leadership to another voter, and gives the clients time to find that voter.

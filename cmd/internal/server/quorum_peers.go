@@ -35,22 +35,27 @@ type info struct {
 
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
 	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
-	// Inherited has the settings of quorumsetup.Inherited, in the form of briefSettings.
+	// Inherited has the settings that a new node copies from the quorum: see quorumsetup.Inherited. briefSettings has replaced
+	// long values with checksums.
 	Inherited map[string]string `json:"inherited,omitempty"`
-	// EarlierBroker is the broker of a sidecar that has restarted, and has not identified its broker again.
+	// EarlierBroker is the broker that a sidecar had before it restarted. It is set until the sidecar has identified its broker
+	// again.
 	EarlierBroker *int32 `json:"earlierBroker,omitempty"`
-	// Level is always 2, and only 0.7.0 reads it. Without it, a leader of that release could claim the broker's groups.
+	// Level is always 2, and only kcoord 0.7.0 reads it. Without this field, a leader of that release could make itself the owner
+	// of the broker's groups.
 	Level int `json:"level,omitempty"`
-	// Key is the fingerprint of the node's key. With that key, other sidecars forward the node's own requests to their brokers.
+	// Key is the fingerprint of the node's key. Other sidecars recognize the node by this key, and then forward its requests to
+	// their brokers.
 	Key nodekey.Fingerprint `json:"key,omitempty"`
 	// Silent lists the node ids of the voters that do not answer this node. Only a leader fills it.
 	Silent []int32 `json:"silent"`
-	// HasDataBrokers asks the followers to relay requests for the coordinator, if this node leads.
+	// HasDataBrokers means that this node has found a live broker without a sidecar. If the leader sets it, the followers relay
+	// requests for the coordinator to the leader.
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
-	// ClosedPorts lists the ports that were removed from Ports. A node that is cut off still probes them, because it would not
-	// learn that they have opened again.
+	// ClosedPorts lists the ports that were removed from Ports. Another node still probes these ports while it is cut off from
+	// the quorum, because it would not be told if they opened again.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
 	// Claims lists the entries of Ports that all gateways must keep giving to clients, until the producers at these ports are
 	// drained: see package reroute.
@@ -85,7 +90,7 @@ func infoOf(m quorum.Member) (i info) {
 	return i
 }
 
-// settingsOf returns the settings in which a member should not differ from the others.
+// settingsOf returns a member's values of the settings that should be equal on all nodes.
 func settingsOf(m quorum.Member) map[string]string {
 	i, all := infoOf(m), map[string]string{}
 	maps.Copy(all, i.Retention)
@@ -119,7 +124,7 @@ func latestBrokerOf(m quorum.Member) int32 {
 	}
 }
 
-// earlierBroker returns this node's broker according to the quorum's list of members, or nil.
+// earlierBroker returns the id of the broker that the quorum's list of members records for this node, or nil if it records none.
 func earlierBroker(s quorum.Status) *int32 {
 	for _, m := range slices.Concat(s.Voters, s.Observers) {
 		if m.Node != s.Self.Node {
@@ -205,7 +210,7 @@ func (q *quorumNode) leadersInfo() (_ *info, node int32, ok bool) {
 	return &parsed.info, m.Node, ok
 }
 
-// HasKey implements kafka.Quorum. It checks the leader and the other voters.
+// HasKey implements kafka.Quorum. It reports whether the key belongs to the leader or to a voter.
 func (q *quorumNode) HasKey(key nodekey.Fingerprint) bool {
 	s := q.replica.Status()
 	return hasKey([]quorum.Member{s.Leader}, key) || hasKey(s.Voters, key)
@@ -238,7 +243,8 @@ const (
 	watchInterval = 100 * time.Millisecond
 	// maxVoterSilence is how long a silent voter counts as running.
 	maxVoterSilence = 2 * time.Second
-	// briefSilence replaces maxVoterSilence for a voter that shuts down, or that has not answered a new leader yet.
+	// briefSilence is how long a silent voter counts as running if it is shutting down, or has not answered a new leader yet.
+	// Other voters get maxVoterSilence.
 	briefSilence = 300 * time.Millisecond
 )
 
@@ -307,8 +313,8 @@ func (q *quorumNode) updateStandbys() (silent []int32) {
 	}
 	var live []quorum.Member
 	isNewTerm := time.Since(q.roles.current().since) < briefSilence
-	// A voter counts as silent only while a majority answers. Otherwise the leader itself may be cut off, and must not draw all
-	// clients to its ports.
+	// Measure a voter's silence only up to the last time that a majority answered. If no majority answers, the leader itself may
+	// be cut off. It must then not declare the others dead, because that would send all clients to its own ports.
 	heardAt := majorityHeardAt(d.Voters)
 	for _, v := range d.Voters {
 		switch silence := heardAt.Sub(v.LastFetch); {
@@ -332,15 +338,15 @@ func majorityHeardAt(voters []quorum.Progress) time.Time {
 	return latestFirst[len(voters)/2].LastFetch
 }
 
-// reachOf returns the quorum.Reach of each voter. A leader cannot end transactions at a broker that it cannot reach, and many
-// clients cannot find a sidecar whose broker is missing in Metadata. While this node's broker stops, staying lists the brokers
-// that keep running.
+// reachOf returns the quorum.Reach of each voter, which affects the choice of the leader. It matters because a leader cannot end
+// transactions at a broker that it cannot reach, and many clients cannot find a sidecar whose broker is missing in Metadata. The
+// argument staying is set while this node's broker stops, and lists the brokers that keep running.
 func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters
 		i := infoOf(m)
-		// A sidecar reaches its own broker even if the sidecar is cut off. That must not make it the coordinator, so its broker
-		// counts as missed for it too if this node cannot reach that broker.
+		// A sidecar that is cut off from the network still reaches its own broker. That must not make it look like a better
+		// leader. So if this node cannot reach a sidecar's broker, count that broker as missed by the sidecar too.
 		if i.Missed != nil && slices.Contains(own.Missed, i.Broker) && !slices.Contains(i.Missed, i.Broker) {
 			i.Missed = append(i.Missed, i.Broker)
 		}

@@ -126,9 +126,9 @@ func (w *workingPorts) startUnlessPending(nodeOrAddress any, probe func()) {
 	})
 }
 
-// probeGateway probes each broker's port at another gateway, because a gateway closes the port of a broker that it cannot reach.
-// If none of these ports works yet, it probes them only after a bootstrap port of that gateway has reported a leader. That saves
-// connections.
+// probeGateway probes the ports that another gateway has opened for brokers. It probes each of them, because a gateway closes the
+// port of a broker that it cannot reach. To save connections while none of these ports works, it first waits until a bootstrap
+// port of that gateway reports a leader.
 func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	hasWorkingPort := slices.ContainsFunc(g.brokerPorts, func(p peerPort) bool { return w.has(p.address) })
 	if !hasWorkingPort && !reportsLeader(ctx, w.probe, g.bootstrapPorts) {
@@ -158,8 +158,8 @@ func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
 	}
 }
 
-// votersToRoute returns the voters with only their working ports. It ignores which voters the last leader found silent,
-// because they may have returned.
+// votersToRoute returns the voters, each with only those of its ports that currently pass the probes. It includes the voters that
+// had stopped responding to the last leader, because they may have returned.
 func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
 	for _, v := range s.Voters {
 		i := info{Ports: infoOf(v).allPorts()}

@@ -87,8 +87,9 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 // Role implements kafka.Quorum.
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
-// maxElection is how long FindCoordinator waits for the next leader, and part of the routes' electionWait. The election of a
-// busy quorum can take longer. The wait is short because, without a majority, it delays the requests for the brokers.
+// maxElection is how long FindCoordinator waits for the next leader. It is also one summand of electionWait. The election in a
+// busy quorum can take longer. The wait is short nevertheless, because it also delays the requests for the brokers while the
+// quorum has no majority.
 const maxElection = 2 * time.Second
 
 // AwaitLeader implements kafka.Quorum.
@@ -126,8 +127,9 @@ func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err e
 	}, nil
 }
 
-// drain prepares a handover by draining the writes in flight. On a new leader, it first waits until the coordinator is open,
-// because that coordinator has the result of the previous leader's drain.
+// drain prepares a transfer of the leadership by waiting for the transactional writes in flight. If this node has only just
+// become the leader, drain first waits until its coordinator is open, because that coordinator has the result of the previous
+// leader's drain.
 func (q *quorumNode) drain(ctx context.Context) (resume func()) {
 	q.roles.await(ctx, func(r *role) bool { return r.node != nil })
 	return q.s.nodes.drainWrites(ctx)
@@ -203,9 +205,9 @@ const (
 	// forwardGrace is how long forwarded admin calls may outlast their term. A call that transfers the leadership is answered
 	// only after the term has ended.
 	forwardGrace = 3 * time.Second
-	// silentLeaderGrace extends the first sessions of group members after a leader has gone silent without closing its
-	// connections, because its clients still wait for that leader. Kafka gives them the same time: it replaces such a broker only
-	// after broker.session.timeout.ms.
+	// silentLeaderGrace is extra time for the first sessions of group members under a new leader. It applies if the old leader
+	// went silent without closing its connections, because the members may still be waiting for that leader. Kafka gives members
+	// the same time: it replaces a silent broker only after broker.session.timeout.ms.
 	silentLeaderGrace = 9 * time.Second
 )
 

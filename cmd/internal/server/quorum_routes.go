@@ -12,9 +12,10 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// The gateways of a quorum divide the brokers among their running voters, and all give clients the same address for a broker.
-// So a change of the leader moves no broker, and a dead gateway affects only its share of them. If each gateway named its own
-// ports, clients would reconnect whenever they ask another one for Metadata.
+// In a quorum of gateways, the brokers are divided among the running voters. Clients reach each broker through one gateway, and
+// all gateways give them that same address. So a change of the leader changes no broker's address, and a dead gateway affects
+// only its own share of the brokers. If each gateway advertised its own ports, clients would reconnect whenever they asked a
+// different gateway for Metadata.
 
 // ownPorts returns this gateway's addresses by listener and broker. It returns nil for a sidecar, and if the settings do not say
 // at which host clients reach a port.
@@ -63,9 +64,9 @@ func (q *quorumNode) electionWait() time.Duration {
 	return 2*q.s.config.Quorum.FetchTimeout + maxElection
 }
 
-// updateRoutes decides which gateway's address clients get for each broker. Without a leader, it keeps the routes for as long as
-// an election takes. After that, this node's list of voters may be out of date, so it uses only the workingPorts of other
-// gateways. Brokers without such a port get this gateway's own.
+// updateRoutes decides which gateway's address clients get for each broker. If the quorum has no leader, it keeps the routes for
+// as long as an election takes. After that, this node's list of voters may be out of date. It then uses another gateway's port
+// only if workingPorts has found that the port works. Each remaining broker gets this gateway's own port.
 func (q *quorumNode) updateRoutes(roster *rosterAge, own info) {
 	if !q.s.isGateway() {
 		return
@@ -109,8 +110,9 @@ func (q *quorumNode) Gate(listener string, broker int32) *reroute.Gate {
 	return gate.(*reroute.Gate)
 }
 
-// gateState returns the state of the gate at a broker's port. own is the address of this gateway's port, assigned is the address
-// that the broker is assigned to, and named is the address that clients get.
+// gateState returns the state for the reroute.Gate of this gateway's port for a broker. The arguments are three addresses for
+// that broker: own is this gateway's port, assigned is the port that should serve the broker, and named is the port that clients
+// get now.
 func gateState(own, assigned, named proxy.Address) reroute.State {
 	switch {
 	case assigned == proxy.Address{}:
@@ -123,7 +125,8 @@ func gateState(own, assigned, named proxy.Address) reroute.State {
 	return reroute.Moved
 }
 
-// claims returns the ports of this gateway that clients must keep getting for their brokers: see reroute.Gate.IsClaimed.
+// claims returns the ports of this gateway that must stay their brokers' advertised addresses until their producers are drained:
+// see reroute.Gate.IsClaimed.
 func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string]map[int32]proxy.Address {
 	claims := map[string]map[int32]proxy.Address{}
 	for listener, open := range ports {
@@ -136,8 +139,8 @@ func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string
 	return claims
 }
 
-// withClaims returns the brokers' addresses that clients get. These are the assigned addresses, except that a broker stays at its
-// old gateway while that gateway still claims it to drain its producers.
+// withClaims returns the address that clients get for each broker. Normally that is the assigned address. But a broker keeps its
+// address at its previous gateway while that gateway lists it in Claims, to drain the producers there.
 func withClaims(assigned map[int32]proxy.Address, voters []info, listener string) map[int32]proxy.Address {
 	named := maps.Clone(assigned)
 	for _, v := range voters {
@@ -150,8 +153,8 @@ func withClaims(assigned map[int32]proxy.Address, voters []info, listener string
 	return named
 }
 
-// votersToRoute returns the voters in the order of their ids. It clears the ports of voters that cannot serve clients. A voter
-// that shuts down keeps its claims, so that it can drain its producers.
+// votersToRoute returns the info of all voters, in the order of their ids. It clears Ports for the voters that cannot serve
+// clients. A voter that shuts down loses Ports but keeps Claims, so that it can drain its producers.
 func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	silent := infoOf(s.Leader).Silent
 	for _, v := range s.Voters {
@@ -208,8 +211,8 @@ func (q *quorumNode) announceLeaving(ctx context.Context) {
 	}
 }
 
-// hasLeft reports whether the quorum's list of members shows that this node is stopping, and that it no longer keeps any broker
-// from moving to another gateway.
+// hasLeft reports whether this node can stop. The quorum's list of members must show that it is stopping, and its Claims must no
+// longer delay the move of any broker to another gateway.
 func hasLeft(s quorum.Status) bool {
 	i := slices.IndexFunc(s.Voters, func(v quorum.Member) bool { return v.Node == s.Self.Node })
 	if i < 0 {

@@ -180,7 +180,7 @@ func (s *server) logDifferences() {
 	}
 }
 
-// configAndBrokers returns the current settings, and those of the brokers that they follow.
+// configAndBrokers returns kcoord's current settings, and the brokers' settings from which some of them are taken.
 func (s *server) configAndBrokers() (config.Config, config.Brokers) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

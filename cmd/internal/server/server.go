@@ -154,8 +154,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	return s.wait(ctx, hangup)
 }
 
-// wait reloads changed files, and the settings on request or when those of the brokers change. It returns when ctx is
-// canceled or a listener fails.
+// wait is the server's main loop. It reloads files that have changed. It also reloads the settings on request, and when the
+// brokers' settings change. It returns when ctx is canceled or a listener fails.
 func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 	judged := s.isolation.Judged()
 	ended := make(chan struct{})
@@ -264,7 +264,8 @@ func (s *server) shutdown() error {
 	return errors.Join(err, coreErr)
 }
 
-// drainClients completes the requests in flight, and tells the next coordinator which writes were answered.
+// drainClients completes the requests in flight. It then tells the next coordinator which transactional writes the brokers have
+// answered.
 func (s *server) drainClients(ctx context.Context) {
 	if node := s.nodes.open.Load(); node != nil {
 		node.BeginShutdown()

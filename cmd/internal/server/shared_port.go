@@ -28,8 +28,8 @@ type sharedPort struct {
 	*account.SharedPort
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
 
-	// cleared is the broker's socket at its new address, once kcoord has checked that it may open the port in front of it. A
-	// restarted broker has a new socket, which needs a new check.
+	// cleared is the socket on which the broker listens after its move to loopback. It is set once kcoord has checked that it may
+	// open the broker's former port to clients. A restarted broker has a new socket, which needs a new check.
 	cleared atomic.Pointer[localuser.Socket]
 
 	// Only inspect uses these fields.
@@ -43,8 +43,8 @@ func (p *sharedPort) mayOpen() bool {
 	return hasMoved && cleared != nil && *cleared == socket
 }
 
-// sharePort replaces openPort for a listener that shares its port with the broker. It does not listen yet, so the broker can keep
-// the port.
+// sharePort is used instead of openPort for a listener that takes over the broker's port. It prepares the socket but does not
+// listen yet, so the broker can keep the port for now.
 func (l *clientListener) sharePort() error {
 	addr, err := net.ResolveTCPAddr("tcp", l.config.Listen)
 	if err != nil {
@@ -141,7 +141,8 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 	}
 }
 
-// clearPort lets kcoord open the port for a broker that has started on loopback. It returns the operator's mistake, if there is one.
+// clearPort checks the settings of a broker that has started on loopback, and then allows kcoord to open the broker's former
+// port. It returns an error if it finds a mistake in the configuration.
 func (s *server) clearPort(l *clientListener) error {
 	p := l.shared
 	socket, hasMoved := p.Moved()
@@ -176,7 +177,7 @@ func (s *server) clearPort(l *clientListener) error {
 	return p.limitMistake
 }
 
-// followTLS applies the TLS settings in the broker's file, as the broker has done at its start.
+// followTLS makes a listener use the TLS settings from the broker's properties file, which the broker has read at its start.
 func (s *server) followTLS(l *clientListener, file config.BrokersFile) error {
 	followed, err := s.config.FollowTLS(file)
 	if err != nil || l.TLS == nil {
@@ -189,7 +190,8 @@ func (s *server) followTLS(l *clientListener, file config.BrokersFile) error {
 	return err
 }
 
-// noteFollowedFile updates the settings that kcoord shows. Only the goroutine of Run may call it.
+// noteFollowedFile updates the settings that kcoord shows, after its listeners have adopted the TLS settings from the broker's
+// file. Only the goroutine of Run may call it.
 func (s *server) noteFollowedFile(file config.BrokersFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

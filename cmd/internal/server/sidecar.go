@@ -13,7 +13,7 @@ import (
 
 func (s *server) isSidecar() bool { return !s.isEmbedded && !s.isGateway() && !s.config.WatchesOnly }
 
-// watchLayout keeps the layout of a sidecar up to date until the shutdown.
+// watchLayout keeps a sidecar's facts about its cluster (sidecars.Facts) up to date until the shutdown.
 func (s *server) watchLayout() {
 	if !s.isSidecar() {
 		return
@@ -68,8 +68,8 @@ func (q *quorumNode) LeaderSeesDataBrokers() bool {
 	return ok && i.HasDataBrokers
 }
 
-// unservedListeners returns the broker's client listeners that its sidecar does not stand in front of. Without
-// sidecar.takes.port, kcoord's account may have a listener of its own, which does not count.
+// unservedListeners returns the broker's client listeners that clients reach without passing through this sidecar. Without
+// sidecar.takes.port, the broker may have a listener that only kcoord's own account uses. The result leaves out that listener.
 func (s *server) unservedListeners(f *sidecars.Facts) []string {
 	c, _ := s.upstream.Cluster()
 	if !f.HasSidecar(c.NodeID) { // status reports that instead

@@ -36,7 +36,7 @@ func (q *quorumNode) askNode(ctx context.Context, address string) (*adminpb.Node
 }
 
 const (
-	// attentionReuse is how long scrapes share a status, and attentionTimeout how long they wait for the next one.
+	// Metrics scrapes reuse a status for at least attentionReuse. They wait at most attentionTimeout for a new one.
 	attentionReuse   = 10 * time.Second
 	attentionTimeout = 500 * time.Millisecond
 )

@@ -50,7 +50,8 @@ func checkSockets(c config.Config, sockets []*net.TCPAddr) error {
 	return nil
 }
 
-// mayBeBrokerPort reports whether the entry * of gateway.listen gives a socket's address to some node id.
+// mayBeBrokerPort reports whether a socket could become the gateway's port for some broker. That is so if the wildcard entry (*)
+// of gateway.listen maps some node id to the socket's address.
 func mayBeBrokerPort(c config.Config, socket *net.TCPAddr) bool {
 	return slices.ContainsFunc(c.Listeners, func(l config.Listener) bool {
 		rest := l.GatewayListen.Rest

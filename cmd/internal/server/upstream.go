@@ -59,7 +59,8 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	if s.config.WatchesOnly {
 		return nil
 	}
-	// These connections outlive a term, so that a new leader need not compete with its clients for connections to the brokers.
+	// These connections stay open across elections, so that a new leader need not compete with its clients for connections to the
+	// brokers.
 	s.producerIDs, s.markers = s.upstream.ProducerIDs(s.isEmbedded), s.upstream.Markers()
 	s.onClose(func(context.Context) error { s.producerIDs.Close(); s.markers.Close(); return nil })
 	if !s.isEmbedded {

@@ -196,8 +196,8 @@ func (g *Group) update(tok machine.Token, mb *member, ps []protocol, r Join) {
 	mb.joins = append(mb.joins, tok)
 }
 
-// RefuseRejoin returns the response for a static member whose new metadata is too large to be written. The group keeps
-// its written generation, in which the member has its old id.
+// RefuseRejoin returns the response for a rejoining static member whose new metadata is too large to be stored. The group stays
+// in its last stored generation, in which the member has its old id.
 func (g *Group) RefuseRejoin() *kmsg.JoinGroupResponse {
 	resp := JoinError(unknownServerError, "")
 	resp.Generation, resp.LeaderID = g.generation, g.leaderID()

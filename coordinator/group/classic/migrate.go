@@ -44,8 +44,9 @@ func Adopt(s *Step, id string, r kind.Roster) *Group {
 	return g
 }
 
-// isFromBeforeAdoption reports whether a member may have got the protocol in its SyncGroup from the consumer group that this
-// group has replaced. The consumer group answered each member with that member's own first protocol (KAFKA-21858).
+// isFromBeforeAdoption reports whether the protocol in a member's SyncGroup may date from before this group was converted from a
+// consumer group to a classic one. The consumer group told each member to use the first protocol in that member's own list
+// (KAFKA-21858).
 func (g *Group) isFromBeforeAdoption(mb *member, protocol string) bool {
 	isAdopted := g.state == preparingRebalance && g.latest.Cause == kind.ProtocolChanged
 	return isAdopted && (mb.isRestored || mb.offers(protocol))

@@ -148,7 +148,7 @@ func (g *Group) put(offset storage.Offset, rec *Record) {
 	}
 }
 
-// stored returns the record as it is kept in memory.
+// stored returns a copy of the record to keep in memory. The copy has its log offset set, and belongs to no transaction.
 func (r *Record) stored(offset storage.Offset) Record {
 	out := *r
 	out.Offset.At, out.Txn = offset, storage.Txn{}

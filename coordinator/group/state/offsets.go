@@ -20,7 +20,8 @@ type topic struct {
 	name  string
 	id    [16]byte // of the first offset
 	parts []compactOffset
-	// details has an element for each element of parts. It is nil until an offset has metadata, an expiry time or another id.
+	// details has an element for each element of parts. It is nil until an offset has metadata, an expiry time, or a topic id
+	// that differs from the field id.
 	details []details
 }
 

@@ -87,7 +87,7 @@ func (s *Groups) addPending(g *Group, offset storage.Offset, rec *Record) {
 	g.countPending(kept, 1)
 }
 
-// countPending updates the numbers of pending records. It ignores other records.
+// countPending adds by to the group's counts of pending records. It does nothing if rec is not pending.
 func (g *Group) countPending(rec Record, by int) {
 	if rec.Txn.Kind != storage.Pending {
 		return

@@ -5,8 +5,9 @@ import "github.com/kcoord/kcoord/storage"
 // At returns the offset of the current record with the same key as r, or -1.
 func (g *Group) At(r *Record) storage.Offset { return g.currentAt(r.recordKey()) }
 
-// AwaitsTransaction reports whether a pending record has the same key as r or, if r is an offset, the same partition.
-// If r were written again, it would be later than the pending record, which would then never become the current one.
+// AwaitsTransaction reports whether an open transaction has a pending record that would replace r: one with the same key or, if r
+// is an offset, for the same partition. r must not be rewritten meanwhile. The new copy would be later than the pending record,
+// which would then never take effect.
 func (g *Group) AwaitsTransaction(r *Record) bool {
 	if r.Kind == KindOffset {
 		return g.HasPending(r.Topic, r.Partition)

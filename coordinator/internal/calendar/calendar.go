@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// minJump is the smallest difference that counts as a jump.
+	// minJump is the smallest change of the wall clock that counts as a jump.
 	minJump = time.Second
 	// maxStop is the longest gap between the stored date and a start that counts as elapsed time. A longer one counts as a jump
 	// of the clock.
@@ -38,7 +38,8 @@ const (
 	maxJumpAge = 365 * 24 * time.Hour
 )
 
-// jump is in milliseconds. The field at is a date on the current clock, so each later jump moves it.
+// jump is a jump of the wall clock. Its fields are in milliseconds. The field at is the date of the jump on the current clock, so
+// each later jump changes that field too.
 type jump struct {
 	at, by int64
 	stop   int64 // the part of by that may be a long stop
@@ -78,7 +79,7 @@ func duration(millis int64) time.Duration {
 // Options are the parts that a Calendar uses.
 type Options struct {
 	Backend storage.Backend
-	// Shards give the previous date if the log has no calendar yet. They must not be open.
+	// Shards are searched for the date of the previous run if the log has no stored calendar yet. They must not be open.
 	Shards []storage.ShardID
 	Space  *diskspace.Disk // may be nil
 	Log    zerolog.Logger
@@ -162,8 +163,8 @@ func (c *Calendar) jumpAt(now time.Time, current *clocks) int64 {
 	return 0
 }
 
-// Range returns the earliest and the latest possible value of the current date. It considers each former clock that still counts
-// for data with the given retention time.
+// Range returns the earliest and the latest date that may be the true current date. It considers the current clock, and the clock
+// from before each jump that is more recent than the given retention time.
 func (c *Calendar) Range(retention time.Duration) (earliest, latest time.Time) {
 	now, current := c.read()
 	date := now.UnixMilli()
@@ -178,8 +179,8 @@ func (c *Calendar) Range(retention time.Duration) (earliest, latest time.Time) {
 	return time.UnixMilli(low), time.UnixMilli(high)
 }
 
-// Until returns how long it takes until a retention time has reached its end, both on the current clock and on the clocks from
-// before its jumps. It returns 0 if that is already so.
+// Until returns the time that is left until a retention time ends, or 0 if it has ended. If the wall clock has jumped, the end
+// must be reached both on the current clock and on the clocks from before the jumps.
 func (c *Calendar) Until(end time.Time, retention time.Duration) time.Duration {
 	now, current := c.read()
 	left := end.UnixMilli() - now.UnixMilli()

@@ -66,7 +66,8 @@ func lastWrite(b storage.Backend, id storage.ShardID) (date int64) {
 	return date
 }
 
-// reopen also recovers the log after a failed append.
+// reopen opens the calendar's log. It is also called after a failed append, because the log then accepts no records until it is
+// opened again.
 func (c *Calendar) reopen() error {
 	log, err := c.o.Backend.Open(calendarShard, func(storage.Offset, error) {})
 	if err != nil {

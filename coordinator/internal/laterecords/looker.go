@@ -1,5 +1,5 @@
-// Package laterecords asks partitions for the records that have arrived after the end of their transaction, and aborts them.
-// Package txn has the rule, and decides when to look.
+// Package laterecords finds and aborts late records, which have reached a partition after the end of their transaction. One
+// search of a producer's partitions is called a look. Package txn decides when to look, and which records may be aborted.
 package laterecords
 
 import (
@@ -24,7 +24,8 @@ const (
 	lookTimeout = 10 * time.Second
 	// retryPause keeps a waiting request from asking the brokers in a tight loop.
 	retryPause = 50 * time.Millisecond
-	// askedAtOnce limits the concurrent requests that one batch of looks sends to the broker's coordinators.
+	// askedAtOnce limits the concurrent requests to the broker's transaction coordinators while one batch of txn.Look effects
+	// runs.
 	askedAtOnce = 16
 )
 
@@ -32,7 +33,8 @@ const (
 type Options struct {
 	Brokers marker.Brokers // nil: no partition has records
 	Epoch   func() int32   // the current coordinator epoch
-	// AtBroker returns the current epoch of a producer id, and the partitions in which the broker's coordinator has yet to end its transaction.
+	// AtBroker asks the broker's transaction coordinator about a producer id. It returns the producer's current epoch, and the
+	// partitions in which that coordinator has not yet ended the producer's transaction.
 	AtBroker func(ctx context.Context, id string, p txn.ProducerID) (txn.Epoch, txn.Topics, error)
 	// Report sends a result to the shard, and calls reply once.
 	Report func(r txn.Request, reply func(error))
@@ -47,8 +49,8 @@ type Looker struct {
 
 	mu      sync.Mutex
 	running map[string]int // by transactional id
-	// queue holds the looks that no client request waits for. They share their requests to the partitions, because each sweep
-	// repeats all of them.
+	// queue holds the searches for late records that no client request waits for. All of them are repeated periodically, so they
+	// run as a batch and share their requests to the partitions.
 	queue      []txn.Look
 	isSweeping bool
 }
@@ -99,15 +101,16 @@ func (l *Looker) Wait() {
 	done.Wait()
 }
 
-// IsLooking reports whether a look for a transactional id is running.
+// IsLooking reports whether a search for the late records of a transactional id is running.
 func (l *Looker) IsLooking(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.running[id] > 0
 }
 
-// run asks the broker's coordinators first, and then the partitions. No transaction can add these partitions in between, because
-// they are marked as possibly holding late records.
+// run searches for late records. For the producers that the broker coordinates, it first asks the broker which partitions are in
+// their current transaction. Then it asks the partitions for open records. No transaction can add these partitions between the
+// two steps, because they are marked as possibly holding late records.
 func (l *Looker) run(batch []txn.Look) {
 	results, asked := make([]txn.Looked, len(batch)), make([]txn.Topics, len(batch))
 	var asking errgroup.Group
@@ -128,9 +131,9 @@ func (l *Looker) run(batch []txn.Look) {
 	}
 }
 
-// outsideTransaction returns the producer's epoch at the broker, and the partitions of a look that are not in its current
-// transaction. An open record in such a partition must be a late one. It returns no partitions if the coordinator does not
-// answer.
+// outsideTransaction returns the producer's epoch at the broker, and those partitions in look that are not part of the producer's
+// current transaction. If such a partition has an open record of the producer, that record must be late. The result has no
+// partitions if the broker's coordinator does not answer.
 func (l *Looker) outsideTransaction(look txn.Look) (txn.Epoch, txn.Topics) {
 	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
 	defer cancel()
@@ -158,7 +161,7 @@ func (l *Looker) survey(asked txn.Topics) marker.Survey {
 	return survey
 }
 
-// report repeats a result until the shard takes it.
+// report sends a result to the shard of its transactional id, and retries until the shard accepts it.
 func (l *Looker) report(result txn.Looked) {
 	look := result.Look
 	if result.Clean.Len()+result.Open.Len()+result.Past.Len() < look.Topics.Len() {
@@ -177,14 +180,15 @@ func (l *Looker) report(result txn.Looked) {
 	}
 }
 
-// judge adds each asked partition to the matching list of the result. If the producer's epoch has ended, judge aborts the
-// partition's open records.
+// judge sorts the asked partitions into the result's lists Clean, Open and Past, based on the survey of their producers. If the
+// producer's epoch has ended, judge also aborts the producer's open records in these partitions.
 func (l *Looker) judge(result txn.Looked, asked txn.Topics, survey marker.Survey) txn.Looked {
 	look := result.Look
 	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)
 	defer cancel()
-	// The marker's coordinator epoch must be at least that of the partition's latest marker. It must also not exceed the epoch of
-	// the broker's coordinator, or the partition would refuse the broker's own markers.
+	// A partition accepts the abort marker only if its coordinator epoch is at least that of the partition's latest marker. But
+	// the epoch must not exceed that of the broker's coordinator, or the partition would refuse the broker's own markers
+	// afterwards.
 	coordinatorEpoch := int32(0)
 	if !look.IsOfBroker {
 		coordinatorEpoch = l.o.Epoch()

@@ -29,7 +29,8 @@ func (f *Filter) Add(id []byte) {
 	word.Or(bit)
 }
 
-// MayHave returns false only if an id has no record. At most one call runs scan, which must add the ids of all stored records.
+// MayHave reports whether an id may have a record. The result false is certain. The function scan must add the ids of all stored
+// records to the filter. MayHave calls it at most once in the filter's life.
 func (f *Filter) MayHave(id string, scan func() error) bool {
 	if f.questions.Add(1) == ScanAfter {
 		f.isComplete.Store(scan() == nil) // otherwise each name is read, and reports its own error

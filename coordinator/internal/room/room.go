@@ -30,8 +30,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	case txn.Init:
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
-		// The Java producer cannot even abort while it retries one of these requests. So its transaction would time out, which
-		// fences the producer.
+		// Refuse these requests later if the transaction is already open. The Java producer cannot abort while it retries one of
+		// them. So its transaction would time out, and the producer would be fenced.
 		if id, _ := r.(txn.Request).Entity(); isOngoing(id) {
 			return diskspace.Scarce
 		}
@@ -77,8 +77,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	return diskspace.Never
 }
 
-// For returns shard.Options.Check. The disk may be nil. isOngoing reports whether a group is being moved, or whether a
-// transactional id has an open transaction.
+// For returns a function for shard.Options.Check that refuses requests when the disk is too full. The disk may be nil. isOngoing
+// reports whether a group is moving between kcoord and the broker, or whether a transactional id has an open transaction.
 func For[Req any](disk *diskspace.Disk, isOngoing func(id string) bool) func(Req) error {
 	return func(req Req) error {
 		if level := disk.Level(); level >= diskspace.Full && level >= refusedFrom(req, isOngoing) {
@@ -91,7 +91,7 @@ func For[Req any](disk *diskspace.Disk, isOngoing func(id string) bool) func(Req
 // Check fails if the disk is full. The disk may be nil.
 func Check(disk *diskspace.Disk) error { return checkBelow(disk, diskspace.Full) }
 
-// CheckReserve is like Check, for work that may use the reserve.
+// CheckReserve is like Check, for work that may use the disk's reserved space. It fails only if writes would block.
 func CheckReserve(disk *diskspace.Disk) error { return checkBelow(disk, diskspace.Blocked) }
 
 func checkBelow(disk *diskspace.Disk, limit diskspace.Level) error {
@@ -115,8 +115,8 @@ func Checkpoints(disk *diskspace.Disk, save func(dir string) (int64, error)) fun
 	}
 }
 
-// Prepare runs before a request reaches its shard, and may wait. It lets a commit use space that was just freed, and
-// delays a deletion while the disk needs that.
+// Prepare runs before a request reaches its shard, and may wait. Before a commit, it measures a full disk again, so that the
+// commit can use space that was just freed. Before a deletion, it waits if the disk needs deletions to slow down.
 func Prepare(disk *diskspace.Disk, req group.Request) {
 	switch req.(type) {
 	case group.Commit:

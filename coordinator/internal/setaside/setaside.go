@@ -82,8 +82,8 @@ type Remove struct {
 	Topics map[string][16]byte
 	// Until may contain a time for a topic. Offsets without a topic id stay if they were committed after this time.
 	Until map[string]time.Time
-	// OldIDs has the ids of the topics that seem deleted. A topic without an id cannot be recognized if it returns, so only
-	// the history keeps its offsets.
+	// OldIDs maps each topic that seems deleted to the id that it had. A topic without an id could not be recognized if it
+	// returned. So its offsets are not set aside, and remain only in the history.
 	OldIDs map[string][16]byte
 }
 

@@ -19,7 +19,8 @@ func Ask[T, Req, Rec, Resp, Eff any](s Shard[Req, Rec, Resp, Eff], req Req) (T, 
 	return any(resp).(T), nil
 }
 
-// InFlight is the number of requests of AskEach that can share a sync.
+// InFlight is how many requests AskEach sends to a shard before it waits for their responses. These requests can share one sync
+// of the log.
 const InFlight = 128
 
 // AskEach sends one request for each item to a shard, and returns the responses in order. After an error, it returns some

@@ -7,8 +7,9 @@ import "time"
 type Sweep[T any] struct {
 	Heap[T]
 	Interval time.Duration // 0: no timer fires
-	// CatchUp fires timers at the start if they are a whole interval overdue. Without it, they would never fire if the Sweep kept
-	// being replaced within its first interval, for example because of frequent elections.
+	// CatchUp makes timers that are a whole interval overdue fire as soon as the Sweep begins. Without it, they wait for the end
+	// of the first interval. They would then never fire if the Sweep kept being replaced before that, for example because of
+	// frequent elections.
 	CatchUp bool
 	start   time.Time // start of the first interval
 
@@ -17,10 +18,11 @@ type Sweep[T any] struct {
 }
 
 const (
-	// maxDelegated limits the timers whose work was handed off with Delegate and is unfinished. Otherwise each interval would
-	// hand off all overdue timers again.
+	// maxDelegated limits how many calls of Delegate may be waiting for their Done. Without a limit, each interval would hand off
+	// the work of all overdue timers again.
 	maxDelegated = 64
-	// maxPause limits how long the sweep waits for delegated work, because that work may have failed.
+	// maxPause limits how long the sweep waits for calls of Done, because the delegated work may have failed, and Done may never
+	// come.
 	maxPause = time.Minute
 )
 
@@ -65,7 +67,7 @@ func (s *Sweep[T]) Delegate(t *Timer[T], now time.Time) {
 // Done reports that the work of a delegated timer is finished.
 func (s *Sweep[T]) Done() { s.delegated = max(s.delegated-1, 0) }
 
-// Jump is called after the clock has jumped. It moves the fixed times by the same duration.
+// Jump is called after the clock has jumped. It moves the schedule of the sweeps by the same duration.
 func (s *Sweep[T]) Jump(by time.Duration) {
 	if !s.start.IsZero() {
 		s.start, s.pausedUntil = s.start.Add(by), s.pausedUntil.Add(by)

@@ -15,7 +15,8 @@ import (
 //   - The offsets were set aside less than maxAbsence ago, and kcoord has not seen a client delete the topic. Afterwards the
 //     topic has no offsets, as in Kafka.
 
-// maxAbsence is half of the time for which Java's consumer retries a blocking call by default.
+// maxAbsence is how long fetches of offsets get a retriable error after their topic has vanished without a known deletion. It is
+// half of the time for which Java's consumer retries a blocking call by default.
 const maxAbsence = 30 * time.Second
 
 var errInDoubt = fmt.Errorf("%w: the brokers do not show which topic the offsets belong to", shard.ErrLoading)
@@ -28,11 +29,13 @@ func (c *Checker) isInDoubt(name string) bool {
 	}
 	absent, isAbsent := c.stored.absence(name)
 	isRecent := isAbsent && time.Since(time.UnixMilli(absent.until)).Abs() < maxAbsence
-	// kcoord may have proven a deletion before it sees the response to the client's request to delete the topic.
+	// Check SawDeletion now, and not only when the absence begins. kcoord may learn from the brokers that a topic is gone before
+	// it sees the response to the client's request that deleted the topic.
 	return isRecent && c.o.Topics.ID(name) == [16]byte{} && !c.o.Topics.SawDeletion(absent.id)
 }
 
-// expect starts the search for a topic that was deleted while no coordinator ran.
+// expect tells Options.Topics that a stored topic should exist. If the topic was deleted while no coordinator ran, that starts
+// the check which proves and reports the deletion.
 func (c *Checker) expect(name string) {
 	if t, isStored := c.stored.get(name); isStored && !t.isRemoved && t.cluster == c.o.Topics.ClusterID() {
 		c.o.Topics.Expect(name, t.id)

@@ -41,13 +41,15 @@ type Topics interface {
 	IDs(ctx context.Context) (map[string][16]byte, error)
 	// Verify brings the results of ID up to date. It fails if the brokers do not answer, or disagree.
 	Verify(ctx context.Context, names []string) error
-	// IsSilent reports whether the brokers do not answer. It does not wait.
+	// IsSilent reports whether the brokers are currently not answering. It returns at once.
 	IsSilent() bool
 	// Confirm returns the subset of the given topics whose ids the brokers agree on.
 	Confirm(ctx context.Context, ids map[string][16]byte) (map[string][16]byte, error)
-	// IsMissing reports whether a topic has vanished, and its deletion is not yet proven and reported.
+	// IsMissing reports whether the brokers have stopped listing a topic, but kcoord has not yet confirmed and reported its
+	// deletion.
 	IsMissing(name string) bool
-	// Expect makes a topic that the brokers do not list count as missing, so that its deletion is proven and reported.
+	// Expect declares that a topic used to exist. If the brokers do not list it, the topic counts as missing (see IsMissing), so
+	// that kcoord goes on to confirm and report its deletion.
 	Expect(name string, id [16]byte)
 	// SawDeletion reports whether a client has recently deleted a topic through kcoord.
 	SawDeletion(id [16]byte) bool
@@ -110,7 +112,7 @@ func (c *Checker) Open() error {
 	return c.stored.open(c.o.Backend)
 }
 
-// Codec returns a codec that reports the offsets without a topic id to the checker.
+// Codec wraps a codec, so that the checker learns of each offset that is written without a topic id.
 func (c *Checker) Codec(inner *state.Codec) machine.Codec[state.Record] {
 	return topicCodec{inner, &c.stored}
 }
@@ -157,8 +159,8 @@ func (c *Checker) Run(ctx context.Context) {
 	}
 }
 
-// awaitChange waits until the topics need another check. If a request waits for that check, it returns the request's channel.
-// Meanwhile it finishes removals.
+// awaitChange waits until the topics need another check. If a client request has triggered the check, it returns the channel on
+// which that request waits. While it waits, it regularly calls finishRemovals for the leftover offsets of deleted topics.
 func (c *Checker) awaitChange(ctx context.Context, checked *group.Catalog) (done chan struct{}) {
 	tick := time.NewTicker(catalogPoll)
 	defer tick.Stop()
@@ -234,8 +236,8 @@ func (c *Checker) replaceTopics(ctx context.Context, ids map[string][16]byte) er
 	})
 }
 
-// whereConfirmed calls change with the topic ids that the brokers agree on. It then fails if they disagree about any of the
-// others.
+// whereConfirmed asks the brokers to confirm the given topic ids, and calls change with the ids on which they agree. Afterwards
+// it returns an error if any id was not confirmed.
 func (c *Checker) whereConfirmed(ctx context.Context, ids map[string][16]byte, change func(map[string][16]byte) error) error {
 	confirmed, err := c.o.Topics.Confirm(ctx, ids)
 	if err == nil && len(confirmed) > 0 {
@@ -301,8 +303,9 @@ func (c *Checker) hasStoredTopics(req group.Request) bool {
 	return ok
 }
 
-// isStoredTopic returns false if the id stored for a topic name differs from the given one, or if the topic's offsets are hidden
-// because it seemed deleted. The id is zero if the request has none. isStoredTopic works even if the brokers are down.
+// isStoredTopic reports whether the offsets stored under a topic name can be used for the topic with the given id. They cannot if
+// another id is stored for that name, or if they are hidden because the topic seemed deleted. The argument id is zero if the
+// request has no topic id. isStoredTopic works even if the brokers are down.
 func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) bool {
 	if id == ([16]byte{}) {
 		var err error

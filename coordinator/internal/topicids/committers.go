@@ -32,7 +32,8 @@ func newCommitters() committers {
 	return committers{seed: maphash.MakeSeed(), recent: map[uint64]struct{}{}}
 }
 
-// missing returns the committers of a request that are not verified yet. It returns none if the request is not a commit.
+// missing returns a committer for each topic in a commit whose topic id was not yet verified for this connection and group. It
+// returns none if the request is not a commit.
 func (c *committers) missing(connection uint64, req group.Request) (missing []committer) {
 	check := func(group, topic string) {
 		if one := (committer{connection, group, topic}); !c.has(one) {

@@ -14,8 +14,8 @@ import (
 
 // groupsWith returns the groups of a shard that may have offsets of some topics, without loading any group.
 //
-// A group is evicted from memory only when its records are durable. So the scan of the disk sees all offsets that an evicted
-// group had when the shard answered.
+// The shard checks the groups in memory, and groupsWith then scans the disk for the others. The scan misses no offset, because a
+// group is evicted from memory only when its records are durable.
 func groupsWith(s shards.Group, topics map[string][16]byte) ([]string, error) {
 	found, err := shards.Ask[group.TopicsFound](s, group.Request(group.FindTopics{Topics: topics}))
 	if err != nil || len(found.OnDisk) == 0 {
@@ -36,7 +36,7 @@ func groupsWith(s shards.Group, topics map[string][16]byte) ([]string, error) {
 	return ids, err
 }
 
-// groupsWithSetAside maps each group of a shard to the topics whose offsets it has set aside because they seem deleted. It
+// groupsWithSetAside finds the offsets that a shard hides because their topics seem deleted. It returns those topics by group. It
 // includes only the topics that isWanted accepts, and loads no group.
 func groupsWithSetAside(s shards.Group, isWanted func(setaside.Topic) bool) (map[string][]setaside.Topic, error) {
 	byGroup := map[string][]setaside.Topic{}

@@ -27,11 +27,12 @@ const topicShard = upgrade.LedgerShard - 1
 // topicKeyPrefix does not begin with one of Kafka's record types, so indexes assign the records to no group or transactional id.
 const topicKeyPrefix = "kcoord.topic."
 
-// storedTopic identifies the topic that the offsets under a topic name belong to, if their own records have no topic id.
+// storedTopic records the topic id for a topic name. Offsets whose own records have no topic id count as offsets of this topic.
 type storedTopic struct {
 	id [16]byte
-	// until is the latest commit time of these offsets, in Unix milliseconds. Later offsets may belong to a newer topic:
-	// an earlier release may have accepted them, for example as the leader during a rolling upgrade.
+	// until is the latest commit time of the offsets that are known to belong to this id, in Unix milliseconds. Later offsets may
+	// belong to a newer topic of the same name. An earlier release of kcoord may have accepted them, for example as the leader
+	// during a rolling upgrade.
 	until   int64
 	cluster string
 
@@ -149,8 +150,8 @@ func (l *topicLog) lastID(name string) [16]byte {
 	return cmp.Or(l.byName[name].id, l.forgotten[name].id)
 }
 
-// isReady reports whether the brokers have shown this id for a topic name, and the groups' offsets belong to that topic and are
-// not set aside.
+// isReady reports whether the stored offsets for a topic name are valid for the topic with this id. That needs three things: the
+// id is the stored one, the brokers have confirmed it, and the topic's offsets are not set aside as those of a deleted topic.
 func (l *topicLog) isReady(name string, id [16]byte) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -208,7 +209,8 @@ func (l *topicLog) extend(name string, committed time.Time) {
 	}
 }
 
-// replace stores new ids, and forgets the names whose id is zero. The new ids are durable before a commit can use them.
+// replace stores a new topic id for each topic name in ids. A zero id deletes the name's entry. The new ids are durable before an
+// offset commit can use them.
 func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -236,8 +238,8 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	return nil
 }
 
-// topicCodec tells the topic log about each offset that is written without a topic id, also by a downgrade. The topic's
-// record is appended just before the offset's, so they normally share a sync.
+// topicCodec tells the topic log about each offset that is written without a topic id. That includes the offsets that a downgrade
+// rewrites. The topic log appends its record just before the offset's record, so the two normally share a sync.
 type topicCodec struct {
 	*state.Codec
 	topics *topicLog

@@ -9,8 +9,8 @@ import (
 )
 
 // A mark is a record in topicShard. It says that groups may keep hidden offsets of a topic that seems deleted (see package
-// setaside). It is durable before the first group hides such offsets, and is deleted after the last group has got them back. So a
-// start need not search the groups.
+// setaside). The mark is durable before the first group hides such offsets, and is deleted after the last group has got them
+// back. So at startup, kcoord finds these topics from the marks, and need not search all groups.
 
 // markKeyPrefix is followed by setaside.Topic.Label.
 const markKeyPrefix = "kcoord."

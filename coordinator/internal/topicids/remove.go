@@ -19,8 +19,8 @@ func (c *Checker) DeleteOffsets(topics map[string][16]byte) (offsets int, err er
 // maxRemovalPause limits the pause between two attempts to finish a removal. Each of them searches all groups.
 const maxRemovalPause = 30 * time.Second
 
-// finishRemovals sets aside the offsets of deleted topics that an earlier removal has left behind because of a transaction or a
-// crash. Such a topic has a mark and is not listed by the brokers, but its id is still stored.
+// finishRemovals hides the remaining offsets of deleted topics. An earlier attempt can leave some offsets behind because of a
+// transaction or a crash. Such a topic has a mark (see marks.go) and its id is still stored, but the brokers no longer list it.
 func (c *Checker) finishRemovals() (wasIdle bool) {
 	defer c.lock()()
 	absent := map[string][16]byte{}

@@ -24,9 +24,11 @@ const brokerWait = 2500 * time.Millisecond
 // From these versions on, the client names the topic id of a commit itself.
 const firstCommitByID, firstTxnCommitByID = 10, 6
 
-// Verify is like Await, but also notices a topic that was recreated since the latest refresh. If the request identifies that
-// topic by name, Verify puts the new id into the request. It asks the brokers only about group.Machine.TopicsInDoubt, and about
-// the topics for which a connection commits a group's offsets for the first time. It fails if they do not answer.
+// Verify is like Await, but also notices a topic that was recreated since the latest metadata refresh. If the request identifies
+// that topic by name, Verify puts the new topic id into the request.
+//
+// Verify asks the brokers about two kinds of topics: those that group.Machine.TopicsInDoubt returns, and those for which this
+// connection commits the group's offsets for the first time. It fails if the brokers do not answer.
 func (c *Checker) Verify(req group.Request) error {
 	req, connection := splitConnection(req)
 	if c.o.Topics == nil || !mayUseNames(req) {
@@ -81,9 +83,9 @@ func (c *Checker) currentIDs(names []string) [][16]byte {
 	return ids
 }
 
-// listsDespite reports whether a request for all offsets of a group is served even though the check of its topics has failed.
-// That is so for kcoord's own requests, because operators need them during an outage. For other tools it is so if kcoord's
-// account may not describe one of the group's topics, because they would otherwise wait forever.
+// listsDespite reports whether kcoord serves a request for all offsets of a group, although it could not verify the group's
+// topics. It always serves its own requests, because operators need them during an outage. It serves other tools only if kcoord's
+// account may not describe one of the topics, because those tools would otherwise wait forever.
 func listsDespite(r group.Fetch, err error) bool {
 	return r.Topics == nil && (r.Memory == nil || errors.Is(err, kerr.TopicAuthorizationFailed))
 }
@@ -99,7 +101,8 @@ func splitConnection(req group.Request) (_ group.Request, connection uint64) {
 	return req, 0
 }
 
-// awaitsCheck reports whether the offsets of a topic are about to be removed or put back.
+// awaitsCheck reports whether the groups' offsets of a topic are about to be removed because the topic was recreated, or to be
+// put back because it has returned.
 func (c *Checker) awaitsCheck(name string) bool {
 	_, isReplaced := c.IDOfOffsets(name)
 	return isReplaced || c.stored.isSetAside(name, c.o.Topics.ID(name))
@@ -130,7 +133,8 @@ func mayUseNames(req group.Request) bool {
 	return false
 }
 
-// updateIDs puts the current topic ids into a request. It returns false if a partition of a commit no longer exists.
+// updateIDs puts the current topic ids into a request. It returns false if the request commits an offset for a partition that no
+// longer exists.
 func (c *Checker) updateIDs(req group.Request) bool {
 	switch r := req.(type) {
 	case group.Fetch:

@@ -147,8 +147,9 @@ func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
 	}
 }
 
-// Expected keeps an entity that was just loaded, because a request for it is likely. The entity counts as last used before a
-// time and before all others, so that it cannot evict an entity that a request has used.
+// Expected keeps an entity that was just loaded in memory, because a request for it is likely. It treats the entity as used, but
+// earlier than the argument before and earlier than all other stored entities. So this entity is evicted ahead of any that a
+// request has really used.
 func (d *Directory[E]) Expected(e E, before time.Time) {
 	u := usageOf(e)
 	if u.list != &d.unused || !e.Base().Stored {
@@ -162,8 +163,8 @@ func (d *Directory[E]) Expected(e E, before time.Time) {
 	d.stored.pushFront(u)
 }
 
-// Changed must be called after a record may have changed Stored, or whether the entity is idle. Other records do not
-// count as a use, because background work writes them, too.
+// Changed must be called after a record that may have changed the entity's field Stored, or made the entity idle or busy. Only
+// such a change counts as a use of the entity. Other records do not, because background work writes them too.
 func (d *Directory[E]) Changed(e E, now time.Time, idle bool) {
 	u := usageOf(e)
 	if idle != (u.list != nil) || !u.used.IsZero() && e.Base().Stored != (u.list == &d.stored) {
@@ -186,7 +187,8 @@ func (d *Directory[E]) Resize(e E, size int) {
 // IdleSize returns the memory that the idle entities take, in bytes.
 func (d *Directory[E]) IdleSize() int { return d.unused.size + d.unstored.size + d.stored.size }
 
-// TransientSizes returns the parts of IdleSize that the two kinds of transient entities take.
+// TransientSizes returns two parts of IdleSize: the memory of the entities that no request has used since they were loaded, and
+// that of the entities that are not stored.
 func (d *Directory[E]) TransientSizes() (unused, unstored int) { return d.unused.size, d.unstored.size }
 
 // Evictions returns how many entities were evicted after a request had used them.

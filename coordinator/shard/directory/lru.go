@@ -6,7 +6,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// usage describes an entity in memory. It is apart from Entry, because most stored entities may not be in memory.
+// usage describes an entity that is in memory. It is a separate struct from Entry, because most entities may be only on disk, and
+// these need no usage.
 type usage struct {
 	id   string
 	last storage.Offset // offset of its latest record

@@ -115,8 +115,8 @@ func (h *Harness[Req, Rec, Resp, Eff]) ask(name string, req Req) {
 	})
 }
 
-// enter calls the function use, which uses the shard. Then it does the work for which the node has other goroutines: it
-// carries out the effects and, if the shard was opened, calls Shard.Open. Nested calls leave this work to the outermost
+// enter calls the function use, which uses the shard. Afterwards it does the work that a real node does in other goroutines: it
+// carries out the effects, and calls Shard.Open if the shard has just been opened. Nested calls leave this work to the outermost
 // one.
 func (h *Harness[Req, Rec, Resp, Eff]) enter(use func()) {
 	if h.busy {

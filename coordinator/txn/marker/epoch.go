@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// MaxFollowedEpoch is the highest epoch at the brokers to which the coordinator epoch jumps. Above it, the coordinator epoch
-// grows only in steps of one. So a tool that writes a marker with a very high epoch cannot use up all epochs.
+// MaxFollowedEpoch limits how far the coordinator epoch jumps to overtake an epoch that the brokers have seen. Above this limit,
+// it grows only in steps of one. So a tool that writes a marker with a very high epoch cannot use up all epochs.
 const MaxFollowedEpoch = math.MaxInt32 - 1<<26
 
 // maxLeap limits how far one call of overtake raises the coordinator epoch, and thus how far it can overshoot a partition's
@@ -35,7 +35,7 @@ func (s *Sender) ExceedEpoch(seen int32) error {
 
 // overtake raises the coordinator epoch after a partition has refused it as too low. A former leader of a quorum cannot store a
 // new epoch, so it stays fenced. On any other node, the refusal means that the partition saw a higher epoch before kcoord was
-// restored. The refusal does not name that epoch, so the increment leap doubles with each attempt.
+// restored. The refusal does not say how high that epoch is. So overtake adds leap, which the caller doubles with each attempt.
 func (s *Sender) overtake(refused, leap int32) {
 	seen := refused
 	if refused < MaxFollowedEpoch {

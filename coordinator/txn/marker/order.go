@@ -10,9 +10,10 @@ func (j *job) commitsOffsetsAtBroker(p *target) bool {
 	return j.Commit && p.topic == txn.BrokerOffsetsTopic
 }
 
-// mustWait reports whether marker p must wait, because it would commit offsets at the broker before the transaction's records
-// have their markers. A deleted partition also delays p until the node has stored that partition's marker. From then on,
-// missingOutputs decides. REQUIRES mu.
+// mustWait reports whether marker p must wait for the other markers of its transaction. A marker that commits offsets at the
+// broker must come after the markers for the transaction's records. If the partition of such records was deleted, p waits here
+// only until the node has stored that partition's marker for later. From then on, missingOutputs decides whether p waits.
+// REQUIRES mu.
 func (j *job) mustWait(p *target) bool {
 	return j.commitsOffsetsAtBroker(p) && slices.ContainsFunc(j.targets, func(other target) bool {
 		isStored := other.state == deleted && other.reported && !j.reporting
@@ -20,7 +21,8 @@ func (j *job) mustWait(p *target) bool {
 	})
 }
 
-// missingOutputs returns the missing partitions for which a marker must wait.
+// missingOutputs returns the transaction's partitions that the brokers no longer list, and that must get their markers before
+// marker p is written. Only a marker that commits offsets at the broker waits for them.
 func (s *Sender) missingOutputs(j *job, p *target) []string {
 	if !j.commitsOffsetsAtBroker(p) || s.o.MissingOutputs == nil {
 		return nil

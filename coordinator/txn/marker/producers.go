@@ -10,7 +10,8 @@ import (
 
 // Surveyor is implemented by Brokers that can describe the producers of each partition.
 type Surveyor interface {
-	// Survey asks some partitions, or all if only is nil. An error means that the cluster cannot be reached.
+	// Survey asks the partitions in the argument only to describe their producers. If that argument is nil, it asks all
+	// partitions. An error means that the cluster cannot be reached.
 	Survey(ctx context.Context, only txn.Topics) (Survey, error)
 }
 
@@ -78,7 +79,8 @@ func SurveyorOf(b Brokers) Surveyor {
 	return nil
 }
 
-// listedSurvey assumes that each partition has seen a marker and the producer's latest epoch.
+// listedSurvey turns a ProducerLister into a Surveyor. The lister gives no epochs for single partitions. So listedSurvey assumes
+// that each partition has seen a marker and the producer's latest epoch.
 type listedSurvey struct{ ProducerLister }
 
 func (l listedSurvey) Survey(ctx context.Context, _ txn.Topics) (Survey, error) {

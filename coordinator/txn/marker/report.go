@@ -34,8 +34,9 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	var topics []txn.Topic
 	for i := range j.targets {
 		p := &j.targets[i]
-		// Do not report a commit's written markers for shards of groups before the whole commit is complete. While the
-		// transaction lists these shards, kcoord does not copy their offsets to the broker.
+		// If a transaction commits, report its markers for __consumer_offsets only together with the end of the whole
+		// transaction. A report would remove these partitions from the transaction. As long as they are in it, kcoord does not
+		// copy their offsets to the broker.
 		if p.state != state || p.reported || state == written && j.Commit && p.topic == txn.OffsetsTopic {
 			continue
 		}
@@ -49,8 +50,8 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	return topics
 }
 
-// report sends reports to the transaction's shard, one after the other. After an error all are repeated, because the
-// shard may have lost the earlier ones.
+// report tells the transaction's shard about the progress of its markers, one report after the other. After an error, all reports
+// are sent again, because the shard may have lost the earlier ones.
 func (s *Sender) report(j *job, reports []txn.Request) {
 	if len(reports) == 0 {
 		return

@@ -25,8 +25,8 @@ type node struct {
 	next chan *batch // has room for one batch, and is empty unless the node is busy
 }
 
-// newNode starts the goroutine that writes a broker's batches. A new goroutine for each batch would have to grow its stack each
-// time.
+// newNode starts one long-lived goroutine that sends all batches of markers to a broker. That is cheaper than a goroutine for
+// each batch, whose stack would have to grow each time.
 func (s *Sender) newNode() *node {
 	n := &node{next: make(chan *batch, 1)}
 	s.done.Go(func() {
@@ -142,8 +142,8 @@ func (s *Sender) route(now time.Time) {
 	s.handleRoutes(need, now)
 }
 
-// handleRoutes updates the targets whose leaders were looked up. Without a leader they are retried later. Deleted
-// partitions are dropped.
+// handleRoutes applies the result of a leader lookup to the partitions that wait for markers. A partition without a leader is
+// retried later. A deleted partition is dropped.
 func (s *Sender) handleRoutes(asked map[string]bool, now time.Time) {
 	for _, j := range s.jobs {
 		for i := range j.targets {
@@ -171,7 +171,8 @@ const (
 	absenceInterval = 400 * time.Millisecond
 )
 
-// countAbsence counts an answer that a partition does not exist.
+// countAbsence handles a lookup that did not find a partition. After absencesNeeded such lookups, the partition counts as
+// deleted.
 func (s *Sender) countAbsence(j *job, p *target, now time.Time) {
 	if p.absences++; p.absences < absencesNeeded {
 		p.state, p.retryAt, p.routeAfter = pending, now.Add(absenceInterval), now.Add(1)
@@ -309,7 +310,7 @@ func (s *Sender) write(b *batch) {
 	wait.Signal(s.wake)
 }
 
-// reportAll reports the written markers of transactions that take long.
+// reportAll tells the shards which markers have been written so far, for transactions whose other markers are slow.
 func (s *Sender) reportAll(now time.Time) {
 	s.mu.Lock()
 	reports := map[*job][]txn.Request{}

@@ -53,8 +53,9 @@ type Options struct {
 	Groups int
 	// Report sends a request to the transaction's shard. reply is called once. It must not block.
 	Report func(req txn.Request, reply func(error))
-	// MissingOutputs returns the partitions of a commit, such as "orders-0", that were reported as deleted, but still delay the
-	// marker for the commit's offsets. It must not block. If it is nil, there are no such partitions.
+	// MissingOutputs returns the partitions, such as "orders-0", that a committed transaction wrote to and that the brokers now
+	// report as deleted. While the result is not empty, the Sender holds back the marker that commits the transaction's offsets
+	// at the broker. The function must not block. If it is nil, no marker is held back.
 	MissingOutputs func(txn.Attempt) []string
 	// CoordinatorEpoch is sent with every marker. It must be higher than that of any earlier Sender, because partitions
 	// refuse markers with a lower one.

@@ -31,7 +31,7 @@ type Codec struct {
 	Unreadable func(id string, key []byte, problem error)
 }
 
-// Index returns the transactional id of a key. Unknown keys are orphans.
+// Index returns the transactional id of a key. A key that cannot be decoded belongs to no id, and gets the class storage.Orphan.
 func Index(_ storage.ShardID, key []byte) (entity []byte, class storage.Class) {
 	k, err := txnlog.DecodeKey(key)
 	if err != nil {

@@ -31,7 +31,7 @@ var statusNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort
 var statusBefore = [...][]Status{
 	Empty:   {Empty, CompleteCommit, CompleteAbort},
 	Ongoing: {Ongoing, Empty, CompleteCommit, CompleteAbort},
-	// A Prepare state follows itself when some of the markers are written.
+	// A Prepare state may follow itself. That transition records that some of the markers are written.
 	PrepareCommit: {Ongoing, PrepareCommit},
 	// In transaction version 2 a producer may abort without an open transaction, because it may not know whether one
 	// has begun (KIP-890).

@@ -23,8 +23,8 @@ type Txn struct {
 	Topics    Topics    // all partitions of the transaction; in a Prepare state: those without a marker
 	Started   time.Time // zero: no transaction since the id was initialised
 	Updated   time.Time
-	// Version is the version of the transaction. In version 2, each transaction has its own epoch. For version 1, Kafka
-	// writes 0. For the value 1, see EpochOver.
+	// Version is the transaction version (KIP-890). In version 2, each transaction has its own epoch. Kafka stores version 1 as
+	// 0. The stored value 1 has a special meaning: see EpochOver.
 	Version int16
 	// Tags are unknown fields of later versions. They are written back.
 	Tags txnlog.UnknownTags
@@ -78,8 +78,8 @@ func (t *Txn) With(topics Topics, version int16, now time.Time) Txn {
 	return n
 }
 
-// Prepared returns the decided transaction. If bump is true, the producer's epoch ends. If there is no next epoch, the
-// argument next is the next producer id.
+// Prepared returns the transaction in the state PrepareCommit or PrepareAbort. If bump is true, it raises the producer's epoch.
+// If the epochs are used up, the argument next is the producer id that follows.
 //
 // The time of the decision is later than that of all earlier records, so that it identifies the transaction.
 func (t *Txn) Prepared(commit bool, version int16, bump bool, next ProducerID, now time.Time) Txn {
@@ -162,9 +162,10 @@ func (t *Txn) Unbounded() bool { return t.Timeout == math.MaxInt32*time.Millisec
 // Deadline returns when an ongoing transaction times out, if the clock has not jumped since its start.
 func (t *Txn) Deadline() time.Time { return t.Started.Add(t.Timeout + time.Millisecond) }
 
-// Predecessor returns the producer that may request the current id and epoch again, because the first response may have
-// been lost. It is the previous producer id in its last epoch or, after a transaction of version 2, the current
-// producer id in its previous epoch. If the record contains neither, it is NoProducer.
+// Predecessor returns the producer id and epoch that the client had before the current ones. The client may repeat a request with
+// them, because the response with the current ones may have been lost. If the producer id has just changed, the result is the
+// previous id in its last epoch. After a transaction of version 2, it is the current id in its previous epoch. Otherwise it is
+// NoProducer.
 func (t *Txn) Predecessor() Producer {
 	switch {
 	case t.Previous >= 0 && t.Previous != t.Producer.ID && t.Producer.Epoch == 0:

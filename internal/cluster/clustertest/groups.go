@@ -60,7 +60,8 @@ func (b *Broker) listGroups() kmsg.Response {
 	return resp
 }
 
-// describe returns a group for the request that describes one type. After an error code, the group is zero.
+// describe looks up a group for a describe request that serves only groups of the given type. If it returns an error code, the
+// Group is the zero value.
 func (b *Broker) describe(key kmsg.Key, groupType, id string) (_ Group, code int16, message *string) {
 	if code := b.groupCode(key, id); code != 0 {
 		return Group{}, code, nil
@@ -157,7 +158,8 @@ func (b *Broker) consumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest)
 	return new(kmsg.ConsumerGroupHeartbeatResponse)
 }
 
-// joinGroup handles only a member's first request, which asks for an id. It converts an empty consumer group.
+// joinGroup handles only a member's first request, which asks for a member id. It converts an empty consumer group to a classic
+// group.
 func (b *Broker) joinGroup(req *kmsg.JoinGroupRequest) kmsg.Response {
 	if code := b.groupCode(kmsg.JoinGroup, req.Group); code != 0 {
 		return &kmsg.JoinGroupResponse{ErrorCode: code}
@@ -168,7 +170,8 @@ func (b *Broker) joinGroup(req *kmsg.JoinGroupRequest) kmsg.Response {
 	return &kmsg.JoinGroupResponse{ErrorCode: kerr.MemberIDRequired.Code, MemberID: "pending"}
 }
 
-// leaveGroup handles only the id from joinGroup, which is not a member yet.
+// leaveGroup only supports leaving with the member id that joinGroup has returned. That id is not a member yet, so the group does
+// not change.
 func (b *Broker) leaveGroup(req *kmsg.LeaveGroupRequest) kmsg.Response {
 	return &kmsg.LeaveGroupResponse{ErrorCode: b.groupCode(kmsg.LeaveGroup, req.Group)}
 }

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// MSK's smallest brokers accept four IAM logins a second, from all clients together. The window is a little longer,
-// because the network can bring logins closer together.
+// These constants limit the rate of IAM logins. MSK's smallest brokers accept four a second, from all clients together.
+// loginWindow is a little longer than a second, because network delays can make logins arrive closer together than they were
+// sent.
 const (
 	loginsPerWindow = 3
 	loginWindow     = 1100 * time.Millisecond

@@ -16,8 +16,8 @@ const kdcPatience = 2 * time.Second
 
 var errKDCDown = errors.New("check that the KDC in krb5.conf runs")
 
-// clientsByKDC returns a client for each KDC of the user's realm, in the order of krb5.conf. Each knows only one KDC of
-// a realm, because the library shuffles them.
+// clientsByKDC returns a client for each KDC of the user's realm, in the order of krb5.conf. Each client knows only one KDC of
+// each realm, because the Kerberos library would try several KDCs in random order.
 func (u kerberosUser) clientsByKDC() ([]*client.Client, error) {
 	withAll, err := u.newClient()
 	if err != nil {
@@ -52,7 +52,8 @@ type kdcAnswer struct {
 	err    error
 }
 
-// askInOrder returns the first answer of a KDC. A refusal is an answer too, because more attempts could lock the account.
+// askInOrder tries the clients in order, and returns the first answer from a KDC. It also stops if a KDC refuses the login,
+// because more attempts could lock the account.
 func askInOrder(clients []*client.Client, patience time.Duration, ask func(*client.Client) kdcAnswer) (last kdcAnswer) {
 	answers, done := make(chan kdcAnswer), make(chan struct{})
 	defer close(done)

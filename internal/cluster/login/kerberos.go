@@ -17,7 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// ticketAge is how long tickets are used while the KDC can issue new ones. A broker with a new key refuses old tickets.
+// ticketAge is how long Kerberos tickets are used before the KDC is asked for new ones. It is short, because a broker refuses old
+// tickets once its key has changed.
 const ticketAge = 5 * time.Minute
 
 var kerberosModule = module{
@@ -125,7 +126,8 @@ func (g *gssapi) ensureTicket(ctx context.Context, host string) error {
 	return nil
 }
 
-// reload reads the files again, because other processes renew them. It replaces g.client if it gets a ticket for a broker.
+// reload reads the Kerberos configuration and credentials again, because other processes renew these files. It replaces g.client
+// only if the new client gets a ticket for the broker at host.
 func (g *gssapi) reload(ctx context.Context, host string) error {
 	clients, err := g.user.clientsByKDC()
 	if err != nil {

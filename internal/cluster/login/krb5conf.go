@@ -138,8 +138,8 @@ func (c *krb5Conf) forClient() *config.Config {
 	return out
 }
 
-// keyTypes returns the types of AES keys that a setting names, or all of them if it names none. The library cannot log in
-// to a broker with older types.
+// keyTypes returns the AES encryption types that a setting names, or all AES types if it names none. It leaves out older types,
+// because the Kerberos library cannot use them to log in to a broker.
 func (c *krb5Conf) keyTypes(setting string) (named []int32) {
 	aes := []int32{
 		etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.AES256_CTS_HMAC_SHA384_192, etypeID.AES128_CTS_HMAC_SHA256_128,

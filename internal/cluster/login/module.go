@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// module describes a Java login module that can take its identity from the environment. If kcoord ignored one of its
-// settings, it could log in with another identity than a Java client does.
+// module lists the settings that kcoord accepts for a Java login module that can take its identity from the environment. kcoord
+// must not ignore other settings, or it could log in with a different identity than a Java client would.
 type module struct {
 	mechanism string
 	handler   string   // the usual sasl.client.callback.handler.class

@@ -40,7 +40,8 @@ func (s Settings) MechanismName() string {
 	return strings.ToUpper(s.Mechanism)
 }
 
-// IsSameUser reports whether two settings differ only in their secrets. It leaves the errors in a JAAS entry to Mechanism.
+// IsSameUser reports whether two settings are equal apart from their secrets. If a JAAS entry cannot be parsed, its options are
+// not compared. Mechanism reports that error.
 func (s Settings) IsSameUser(other Settings) bool {
 	mine, myErr := s.publicOptions()
 	theirs, theirErr := other.publicOptions()

@@ -14,11 +14,12 @@ type Facts struct {
 	Placement
 	// Sidecars maps a broker's id to the addresses of all listeners of its sidecar.
 	Sidecars map[int32][]string
-	// Shared has the sidecars that take their broker's ports, by the id of that broker.
+	// Shared lists the sidecars that listen on their broker's original ports, by the id of that broker.
 	Shared map[int32]SharedPorts
 	// Gone has the brokers whose sidecar no longer responds to the leader.
 	Gone map[int32]bool
-	// AwaitsSidecars means that this node has only just reached its broker, and that a sidecar has not named its broker yet.
+	// AwaitsSidecars means that some sidecars have not yet reported which broker they belong to. It is true only within
+	// startDelay after this node first reached its own broker.
 	AwaitsSidecars bool
 	// Settings maps the id of each broker that has answered to its values of the settings in Keys.
 	Settings map[int32]map[string]string
@@ -77,8 +78,9 @@ func (f Facts) verifies(broker int32) bool {
 	return slices.ContainsFunc(f.Sidecars[broker], func(address string) bool { return leadsTo(l.Advertised[l.InterBroker], address) })
 }
 
-// CheckGroups fails if the brokers could send a group's clients past kcoord. A single broker passes even if it does not
-// advertise its sidecar, because its clients may have the sidecar in their settings.
+// CheckGroups fails if the brokers could direct a group's clients to a coordinator other than kcoord. A cluster with a single
+// broker passes even if that broker does not advertise its sidecar, because its clients may be configured with the sidecar's
+// address.
 func (f Facts) CheckGroups() error {
 	if err := f.checkSharedPorts(); err != nil {
 		return err
@@ -93,9 +95,11 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is like HasSidecar, but returns false if the broker's settings are unknown, unless kcoord may not read them at
-// all. For a broker that is down, it uses the last known settings. A restart may change them, but that risk exists for every
-// broker once kcoord has taken over a group or transactional id.
+// reachesSidecar is a stricter form of HasSidecar: it returns false if the broker's settings are unknown. It makes an exception
+// if kcoord's account may not read the settings of any broker.
+//
+// For a broker that is down, it uses the last known settings. The broker may restart with other settings, but so may any broker
+// after kcoord has taken over a group or transactional id.
 func (f Facts) reachesSidecar(broker int32) bool {
 	return f.HasSidecar(broker) && f.Unanswered[broker] == nil && (f.HidesSettings || f.Settings[broker] != nil)
 }

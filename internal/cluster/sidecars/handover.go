@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// handoverWindow is how long a broker counts as stopping after it has left the in-sync replicas. If it still responds after
-// that, it only lags.
+// handoverWindow is how long a broker counts as stopping after it has left the in-sync replicas. A broker that still responds
+// after this time is not stopping, but only lagging.
 const handoverWindow = 2 * time.Second
 
-// Handover decides when the leader of a quorum resigns because its broker stops. A broker that stops cleanly first leaves
-// the in-sync replicas. If its sidecar resigns then, clients learn of the new coordinator before the old one leaves Metadata,
-// as in Kafka. A cluster with data brokers needs no handover, because its clients follow the leaders of the partitions.
+// Handover decides when the leader of a quorum resigns because its broker stops. A broker that stops cleanly first leaves the
+// in-sync replicas. If its sidecar resigns at that moment, clients learn of the new coordinator before the old one leaves
+// Metadata, as in Kafka. A cluster in which some brokers have no sidecar needs no handover, because its clients follow the
+// leaders of the partitions.
 type Handover struct {
 	Layout *Layout
 

@@ -39,12 +39,12 @@ const (
 	// isolationDelay is the shortest time for which the quorum must work without this node.
 	isolationDelay    = 10 * time.Second
 	isolationInterval = time.Second
-	// evidenceLifetime is how long an answer that shows a working quorum stays valid, so that one lost answer does not restart
-	// isolationDelay.
+	// evidenceLifetime is how long a check that found the quorum working without this node stays valid. So a single check without
+	// an answer does not restart the wait of isolationDelay.
 	evidenceLifetime = 5 * time.Second
 )
 
-// Standing is the result of one look at the quorum.
+// Standing is the result of one check whether this node is connected to its quorum.
 type Standing int
 
 // The standings.
@@ -54,7 +54,8 @@ const (
 	LeftOut // the quorum works without this node
 )
 
-// Run keeps the verdict up to date until ctx ends, and reports its changes. It needs the quorum's fetch timeout.
+// Run keeps checking whether the sidecar is isolated, until ctx ends. It calls changed whenever the result changes. The argument
+// fetchTimeout is the quorum's fetch timeout.
 func (i *Isolation) Run(ctx context.Context, fetchTimeout time.Duration, look func(context.Context) Standing, changed func(isIsolated bool)) {
 	delay := max(isolationDelay, 3*fetchTimeout) // the other nodes need time to notice a lost leader
 	markJudged := sync.OnceFunc(func() { close(i.judged) })

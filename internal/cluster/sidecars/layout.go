@@ -160,8 +160,8 @@ func (l *Layout) setFacts(f *Facts, hasDataBrokers bool) {
 	}
 }
 
-// addSidecars adds the sidecars that have identified their broker. It remembers the broker of each
-// node in brokerOf, because a node cannot name its broker if it restarts while the broker is down.
+// addSidecars adds the sidecars whose broker is known. It remembers the broker of each node in brokerOf, because a node that
+// restarts while its broker is down cannot name that broker.
 func (f *Facts) addSidecars(nodes []Node, brokerOf map[int32]int32) {
 	f.Sidecars, f.Shared, f.Gone = map[int32][]string{}, map[int32]SharedPorts{}, map[int32]bool{}
 	for _, n := range nodes {

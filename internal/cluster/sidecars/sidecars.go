@@ -33,8 +33,8 @@ const (
 // Placement lists the brokers of a cluster, and the replicas of __consumer_offsets and __transaction_state. All ids are sorted.
 type Placement struct {
 	Live []int32
-	// Replicas maps each of the two topics to the brokers that host its replicas, including brokers that are down. It omits a
-	// topic that does not exist.
+	// Replicas maps __consumer_offsets and __transaction_state to the brokers that host their replicas, including brokers that
+	// are down. It omits a topic that does not exist.
 	Replicas map[string][]int32
 	// InSync has the brokers with a replica in sync.
 	InSync []int32
@@ -113,7 +113,7 @@ const (
 	controlKey     = "control.plane.listener.name" // with ZooKeeper
 )
 
-// VerificationKey lets a broker ask the coordinator about each transactional write.
+// VerificationKey is the broker setting that makes a broker verify transactional writes with the coordinator.
 const VerificationKey = "transaction.partition.verification.enable"
 
 // Keys are the settings of a broker that this package needs.

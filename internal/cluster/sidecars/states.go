@@ -24,7 +24,7 @@ const (
 	Bypassed     State = "bypassed"     // data brokers verify their transactions at this coordinator broker itself
 )
 
-// IsMissing reports whether the operator has to act.
+// IsMissing reports whether a broker needs a working sidecar and lacks one, so that the operator has to act.
 func (s State) IsMissing() bool { return s != Present && s != NotNeeded && s != Unknown }
 
 // States returns the state of each broker that is live, has a replica of an internal topic, or has had a sidecar.

@@ -11,8 +11,8 @@ import (
 )
 
 // CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers ask kcoord to
-// verify transactions. If they do not, it returns an error only in three cases: the cluster has brokers without a sidecar, a
-// broker does not answer, or clients can bypass a sidecar that shares its broker's ports.
+// verify transactions. Otherwise it returns false, and usually no error. It returns an error if some brokers have no sidecar, if
+// a broker does not answer, or if clients can bypass a sidecar that shares its broker's ports.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
@@ -27,8 +27,8 @@ func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	return err == nil, err
 }
 
-// CheckOffsetsReplicas checks the cluster before kcoord takes over a group. It fails if the brokers could send the group's
-// clients past kcoord.
+// CheckOffsetsReplicas checks the cluster before kcoord takes over a group. It fails if the brokers could direct the group's
+// clients to a coordinator that bypasses kcoord.
 func (l *Layout) CheckOffsetsReplicas() error {
 	f := l.forTake()
 	if f == nil {
@@ -37,8 +37,8 @@ func (l *Layout) CheckOffsetsReplicas() error {
 	return f.CheckGroups()
 }
 
-// forTake is like current, but asks the live brokers that have a sidecar for their settings. The known settings may be
-// older than a broker's restart.
+// forTake returns the facts that are checked before kcoord takes over a group or transactional id. Unlike current, it asks each
+// live broker with a sidecar for its settings, because the cached ones may date from before a restart of the broker.
 func (l *Layout) forTake() *Facts {
 	current := l.current()
 	if current == nil {

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// The broker exceeds the size of a fetch only for a single batch.
+	// These are the limits for the size of a fetch. The broker returns more than the requested size only if a single batch is
+	// larger.
 	minFetchBytes, maxFetchBytes = 16 << 10, 4 << 20
 	// minPause keeps a short throttle time from causing a busy loop.
 	minPause = 100 * time.Millisecond

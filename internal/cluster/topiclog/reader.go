@@ -47,8 +47,8 @@ func (r *Reader) End() int64 { return r.end }
 // LeaderEpoch returns the epoch of the leader that has sent the latest response, or -1.
 func (r *Reader) LeaderEpoch() int32 { return r.epoch }
 
-// CatchUp passes the batches that earlier calls have not consumed, up to the partition's present end or beyond. The bytes
-// are valid during the call. After an error, the next call goes on with the batch that has failed.
+// CatchUp passes to consume the batches that earlier calls have not consumed. It reads at least up to the partition's current
+// end. The bytes are valid only during consume. After an error, the next call continues with the batch that has failed.
 func (r *Reader) CatchUp(ctx context.Context, consume Consume) error {
 	err := retry(ctx, func() error { return r.findEnd(ctx) })
 	for err == nil && r.next < r.end {
@@ -109,12 +109,12 @@ func (r *Reader) advance(ctx context.Context, consume Consume) (err error) {
 	return err
 }
 
-// ask sends a request to the partition's leader, as several brokers name it.
+// ask sends a request to the partition's leader. Brokers.Leader finds that leader by asking several brokers.
 func (r *Reader) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return r.topic.brokers.Leader(ctx, r.topic.name, r.partition, req)
 }
 
-// askVerified is like ask, but fails unless the leader has all consumed records.
+// askVerified is like ask, but fails if the leader lacks any of the records that the Reader has already consumed.
 func (r *Reader) askVerified(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := r.ask(ctx, req)
 	if err != nil {

@@ -32,7 +32,8 @@ type Part struct {
 	// IsTruncated means that the leader lacks some records that the caller has read: all from End on, and maybe earlier
 	// ones. There are no batches.
 	IsTruncated bool
-	// IsExhausted means that the leader has sent no batch before End, although the response had room. Redpanda hides some batches.
+	// IsExhausted means that the read position is below End, but the leader has sent no batch, although the response had room for
+	// one. That happens because Redpanda hides some batches.
 	IsExhausted bool
 	Err         error
 
@@ -42,8 +43,9 @@ type Part struct {
 var errOldLeader = errors.New("its leader epoch is lower than before: check that upstream names the right brokers, and that they have their latest data; " +
 	"if you have replaced the cluster, keep this data folder, and watch the new cluster with another one")
 
-// Tail reads the next batches of partitions that have the same leader. Earlier parts may use up the size of the response.
-// Tail waits for a quota, but not for new records. After an error, open the topic again.
+// Tail reads the next batches of partitions that have the same leader. The response has a size limit, so the later entries of
+// parts may get no batches. Tail waits if the broker throttles it, but does not wait for new records. After an error, open the
+// topic again.
 func (t Topic) Tail(ctx context.Context, s cluster.Sender, parts []*Part) {
 	leader := cluster.Broker(s, t.leaders[parts[0].Partition].Node).WithTimeout(requestTimeout)
 	for _, p := range parts {

@@ -62,7 +62,8 @@ func (d *Disk) Leave(bytes int64) {
 	d.Update()
 }
 
-// Fill brings the disk to a level other than Low, which depends on its size.
+// Fill sets the free space so that the disk has the given level. It does not support the level Low, whose threshold depends on
+// the size of the disk.
 func (d *Disk) Fill(level diskspace.Level) {
 	units := map[diskspace.Level]int64{diskspace.Ample: d.total / d.Unit(), diskspace.Short: 24, diskspace.Full: 16, diskspace.Scarce: 8, diskspace.Exhausted: 1}
 	d.Leave(units[level] * d.Unit())

@@ -34,7 +34,7 @@ func (s *Snapshot) Accidents() map[string]*Accident {
 	return recent
 }
 
-// WasCleared reports whether a confirmed deletion has recently left a group without offsets.
+// WasCleared reports whether a group has no offsets because they were recently deleted, and that deletion was confirmed.
 func (s *Snapshot) WasCleared(id string) bool {
 	a := s.evidence.Accidents[id]
 	return a != nil && !a.Cleared.IsZero()
@@ -53,7 +53,8 @@ func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
 	}
 }
 
-// FactsOfGone returns the facts of a group that does not exist, unless it is ignored or has none.
+// FactsOfGone returns the facts for the diagnosis of a group that does not exist. isAbsent is false if the group is ignored, or
+// is not among the missing groups that the snapshot has facts about.
 func (s *Snapshot) FactsOfGone(id string) (f diagnosis.Facts, isAbsent bool) {
 	if !s.evidence.Absent[id] || s.rules.Of(id).IsIgnored {
 		return f, false

@@ -24,7 +24,8 @@ type arrivals struct {
 	spans   []arrival // oldest first; snapshots share them, so they never change
 }
 
-// arrival is a span of offsets, from the end of the previous span up to its own end. Its records have arrived between two times.
+// arrival is a span of offsets, with the earliest and the latest time at which its records may have arrived. The span begins
+// where the previous one ends.
 type arrival struct {
 	end   int64
 	after int64 // the earliest possible time; 0: the first computation already found the records
@@ -44,7 +45,8 @@ func (a arrivals) with(r Range, askedAt, now int64) arrivals {
 	return next
 }
 
-// thinned returns a copy in which neighbouring spans are merged. Older spans may be longer, so a month needs only a few dozen.
+// thinned returns a copy of spans in which neighboring spans are merged. The older a span is, the more time it may cover. So a
+// month of arrivals needs only a few dozen spans.
 func thinned(spans []arrival, now int64) []arrival {
 	kept := append(make([]arrival, 0, len(spans)+1), spans[0])
 	for _, s := range spans[1:] {
@@ -78,7 +80,8 @@ func (a *arrivals) perMinute(now int64) int64 {
 	return (a.spans[len(a.spans)-1].end - from.end) * 60_000 / max(now-from.by, 1)
 }
 
-// followArrivals continues the arrivals of the previous computation.
+// followArrivals takes each partition's arrival times from the previous computation, and extends them to the partition's current
+// end offset.
 func (c *computation) followArrivals(previous map[timeline.Partition]arrivals) {
 	c.arrivals = make(map[timeline.Partition]arrivals, len(previous))
 	for p, a := range previous {

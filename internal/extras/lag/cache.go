@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// maxFreshWork is the number of groups, offsets and partitions up to which a result is small. Small results are not reused,
-	// because computing one takes only a few milliseconds.
+	// maxFreshWork is the highest total of groups, offsets and partitions at which a result counts as small. Small results are
+	// not reused, because computing one takes only a few milliseconds.
 	maxFreshWork = 25_000
-	// reuseFactor is how long a larger result is reused, as a multiple of the time that it took.
+	// reuseFactor sets how long a large result is reused: reuseFactor times as long as its computation took.
 	reuseFactor = 9
 	// patience is how long Quick waits for a computation if it has an older result.
 	patience = 600 * time.Millisecond
@@ -72,8 +72,9 @@ func (c *Cache) Fresh(ctx context.Context, source Source) *Snapshot {
 	return c.await(ctx, source, c.next())
 }
 
-// Recent returns the latest result if it may be reused, and otherwise waits for the next one. If ctx ends first, it
-// returns the latest one unless that was cheap (see Snapshot.isCheap). The computation goes on for later readers.
+// Recent returns the latest result if it may still be reused. Otherwise it waits for the next computation. If ctx ends first, the
+// computation continues for later readers. Recent then returns the latest result, or nil if that result was cheap to compute (see
+// Snapshot.isCheap).
 func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 	next, old := c.next(), c.latestOf(source)
 	if old != nil && !old.result.isSmall() && time.Now().Before(old.reuseUntil) {
@@ -93,7 +94,8 @@ func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 	return s
 }
 
-// Quick is like Recent, but does not wait long if the latest result was not cheap.
+// Quick is like Recent, but waits only briefly if the latest result was large or had failures. If the next computation does not
+// finish in that time, Quick returns the older result.
 func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
 	if old := c.latestOf(source); old != nil && !old.result.isCheap() {
 		var cancel context.CancelFunc
@@ -103,8 +105,8 @@ func (c *Cache) Quick(ctx context.Context, source Source) *Snapshot {
 	return c.Recent(ctx, source)
 }
 
-// ForScrape is like Quick, but does not wait at all for a computation that will probably be too late. That forecast can be
-// wrong, so the caller must show the age of the result.
+// ForScrape is like Quick, but returns the latest result at once if the next computation will probably take too long. This
+// forecast can be wrong, so the caller must show the age of the result.
 func (c *Cache) ForScrape(ctx context.Context, source Source) *Snapshot {
 	old := c.latestOf(source)
 	if old == nil || old.forecast-c.runningFor() <= patience {
@@ -156,8 +158,9 @@ func (c *Cache) runningFor() time.Duration {
 // isSmall reports whether the computation had so little work that each reader can have a new one.
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
-// isCheap reports whether the result is small and has no failures. If the next computation is slow nevertheless, many groups have
-// been added or a broker has failed. The old result would hide that, so readers wait for the new one.
+// isCheap reports whether the result is small and has no failures. After such a result, the next computation should be fast. If
+// it is slow, many groups have been added or a broker has failed. The old result would hide that, so readers wait for the new
+// one.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 
 // latestOf returns the latest run, or nil if there is none or it has read another source.
@@ -170,7 +173,8 @@ func (c *Cache) latestOf(source Source) *run {
 	return c.latest
 }
 
-// await returns the result of a run with at least the given number.
+// await returns the result of a computation whose sequence number is at least number. It starts computations as needed, and
+// returns nil if ctx ends first.
 func (c *Cache) await(ctx context.Context, source Source, number int) *Snapshot {
 	for {
 		c.mu.Lock()

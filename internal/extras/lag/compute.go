@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Source provides the offsets of one coordinator. Sources are compared, so a new leader never sees the lag of an earlier
-// term.
+// Source provides the offsets of one coordinator. A cached result is reused only for an equal Source, so a new leader never sees
+// the lag that was computed in an earlier term.
 type Source interface {
 	Shards() int
 	// Scan visits each readable group of a shard. It may visit a group twice while the group moves between kcoord and the broker,
@@ -80,7 +80,8 @@ type Range = timeline.Log
 // Ranges contains ranges by topic and partition.
 type Ranges = map[string]map[int32]Range
 
-// computation builds a Snapshot. Until the ranges are known, the data of its shards contains entries instead of lags.
+// computation builds a Snapshot. Until the partitions' offset ranges are known, the Snapshot's shards hold the committed offsets
+// (see entry). These are then replaced by the lags.
 type computation struct {
 	*Snapshot
 
@@ -109,7 +110,7 @@ const (
 	audienceCount
 )
 
-// ignoredTopic stands for the index of a topic that the rules leave out.
+// ignoredTopic is used in place of a topic's index if the rules exclude that topic from the lag.
 const ignoredTopic = -1
 
 // log is a partition whose range is known.
@@ -217,8 +218,8 @@ func (c *computation) lateEnds() map[timeline.Partition]int64 {
 	return ends
 }
 
-// findRanges asks separately for the topics of each audience, so that their failures do not affect more important groups.
-// It fails only after a panic.
+// findRanges fetches the start and end offsets of all topics. It makes a separate call for each class of groups (see audience),
+// so that a failure for less important groups does not affect the others. It fails only after a panic.
 func (c *computation) findRanges(source Source) (Ranges, error) {
 	var (
 		topics [audienceCount][]string
@@ -243,7 +244,7 @@ func (c *computation) findRanges(source Source) (Ranges, error) {
 // lacksEnds reports whether the request for a topic's ranges has failed. If so, a partition without a range may still exist.
 func (c *computation) lacksEnds(topic int64) bool { return c.rangeErrors[c.audiences[topic]] != nil }
 
-// divide calls do for the numbers below n. Each worker is a goroutine. It fails if do panics.
+// divide calls the function do for each i from 0 to n-1, spread over the given number of goroutines. It fails if do panics.
 func divide(n, workers int, do func(worker, i int)) error {
 	var wg sync.WaitGroup
 	errs := make([]error, workers)
@@ -303,7 +304,7 @@ func (c *computation) findLines(source Source, workers int) error {
 	return nil
 }
 
-// scan reads the offsets of a shard. It works in the memory of spare, and returns that memory for the next call.
+// scan reads the committed offsets of shard i. It uses the buffers of spare as scratch space, and returns them for the next call.
 func (c *computation) scan(source Source, i int, spare shard) shard {
 	groups, data, work := spare.groups[:0], varints(spare.data[:0]), 0
 	var entries []entry
@@ -338,7 +339,8 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 	return shard{groups: groups, data: data}
 }
 
-// index returns the index of a topic in Snapshot.topics, or ignoredTopic. It adds a new topic, and raises the topic's audience.
+// index returns the index of a topic in Snapshot.topics, or ignoredTopic. It adds the topic if it is new. It also records that a
+// group of the given audience reads the topic.
 func (c *computation) index(topic string, of audience) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

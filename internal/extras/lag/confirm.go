@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Suspect is a group that must be read again.
+// Suspect is a group that seems to have a severe problem, such as lost records. Its offsets must be read again to confirm that.
 type Suspect struct {
 	ID         string
 	Shard      int
@@ -25,7 +25,7 @@ type claim struct {
 	value      int64 // the number of deleted offsets, or the stuck offset
 }
 
-// check is a claim with the result of its second read.
+// check is a suspected problem of a group (a claim), with the result of reading the group again to confirm it.
 type check struct {
 	claim
 	isRefuted bool  // the second read has found another state
@@ -40,8 +40,8 @@ func (all checks) confirms(id string, c claim) bool {
 	return has && found.claim == c && !found.isRefuted && found.failure == nil
 }
 
-// errNotReread marks a new claim as unconfirmed until Source.Reread visits its group. The mark stays if Reread skips the group
-// without an error.
+// errNotReread is the initial failure of a new check, until Source.Reread visits the check's group. If Reread skips the group
+// without an error, this failure remains, and the problem stays unconfirmed.
 var errNotReread = errors.New("the group has just changed")
 
 // inquiry collects the claims for one kind of finding, and then checks them with one call of Reread.
@@ -50,8 +50,9 @@ type inquiry struct {
 	unconfirmed, confirmed []Suspect // the groups to read; the previous computation has confirmed the claims of the latter
 }
 
-// add adds a claim. A confirmed claim stays valid if a later read fails.
-// A confirmed claim of a group without members is not checked again, so dead groups cost no requests.
+// add registers a suspected problem of a group (a claim), which run will check. If an earlier computation has confirmed the same
+// claim, it stays confirmed even if the new read fails. If that group also has no members, it is not read again, so dead groups
+// cost no requests.
 func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker, a.isShare}
 	if !q.previous.confirms(id, c.claim) {
@@ -86,8 +87,9 @@ func (q *inquiry) run(source Source, began time.Time, holds func(shard int, agai
 	return q.checks
 }
 
-// confirmLosses reads the groups again that have an offset below the start of its log. The start is newer than the scan, so the group
-// may have committed meanwhile. That is common: Kafka Streams deletes records just after it has committed them.
+// confirmLosses rereads each group that has a committed offset below the log start offset. The log start offsets were read after
+// the committed offsets, so the group may have committed in between. That is common: Kafka Streams deletes records just after it
+// has committed them.
 func (c *computation) confirmLosses(source Source, previous checks) checks {
 	if !c.hasDeletions {
 		return nil
@@ -120,8 +122,8 @@ func (c *computation) deletedAfter(e entry) int64 {
 	return 0
 }
 
-// updateDeleted updates those offsets of a group that are below the start of their log. It takes the new values from a second
-// read of the group.
+// updateDeleted replaces those committed offsets of a group that are below the log start offset. The new values come from the
+// argument again, which is a second read of the group.
 func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) {
 	at, _ := s.search(again.ID)
 	a, entries := c.readEntries(s.data[s.groups[at].at:], nil)
@@ -152,7 +154,7 @@ func findOffset(sorted []entity.Offset, topic string, partition int32) entity.Of
 	return wanted
 }
 
-// confirmStalls reads the groups again that seem to be stuck, or to have no members.
+// confirmStalls rereads the lagging groups that seem to be stuck or to have no members, to confirm that state.
 func (c *computation) confirmStalls(source Source, previous checks) checks {
 	q := inquiry{checks: checks{}, previous: previous}
 	for i, s := range c.shards {

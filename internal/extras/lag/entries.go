@@ -23,9 +23,11 @@ type entry struct {
 type role int64
 
 const (
-	// roleRead: the records are lag. A member has the partition, or the group has no members, or the assignment is unknown.
+	// roleRead means that the records after the offset count as lag. It applies if a member has the partition, if the group has
+	// no members, or if the assignment is unknown.
 	roleRead role = iota
-	// roleUnassigned: the records are lag, and also unassigned. The members subscribe to the topic, but none has the partition.
+	// roleUnassigned means that the records after the offset count both as lag and as unassigned. The members subscribe to the
+	// topic, but none has the partition.
 	roleUnassigned
 	// roleLeft: the records count as unassigned, but not as lag. No member of the group subscribes to the topic any more.
 	roleLeft
@@ -77,7 +79,7 @@ func withoutIgnored(entries []entry) []entry {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.topic == ignoredTopic })
 }
 
-// lacksAssignment is the reason for an unjudged group if Subscription.LacksAssignment holds.
+// lacksAssignment tells the user why kcoord cannot check a group for problems when Subscription.LacksAssignment is true.
 const lacksAssignment = "kcoord does not know which partitions its members have. " +
 	"They use an unknown protocol, or kcoord's account lacks the right Describe on the group or on its topics"
 
@@ -91,7 +93,8 @@ func (s *Subscription) roleOf(p entity.TopicPartition) role {
 	return roleRead
 }
 
-// setUnjudged notes why a group cannot be judged. An ignored group never makes a Snapshot incomplete, so it is skipped.
+// setUnjudged records why kcoord cannot tell whether a group has problems, and marks the Snapshot as incomplete. It does nothing
+// for a group that the settings tell kcoord to ignore.
 func (c *computation) setUnjudged(id string, of audience, reason string) {
 	if of == ignoredGroups {
 		return

@@ -32,7 +32,7 @@ type Evidence struct {
 	MirrorProblems  map[string]string
 	Rebalancing     map[string]Rebalancing // only the broker's groups
 	States          map[string]string      // of the broker's groups with members
-	// Failure says why these facts may be incomplete for any group, or is nil.
+	// Failure is an error that may have left the evidence of any group incomplete, or nil.
 	Failure error
 	// SharesUnknown says why the snapshot lacks share groups, or is nil.
 	SharesUnknown error
@@ -61,8 +61,8 @@ type Past struct {
 	ReadAt time.Time // zero: the history has many recent rebalances, but was not read
 	// Emptied is when the last member left, or zero. Source.Scan cannot report this time for a group that is not in memory.
 	Emptied time.Time
-	// Position and Rebalanced describe the group when its history was read. Progress stays valid until the group's position or
-	// its members change.
+	// Position and Rebalanced describe the group at the time when its history was read. The field Progress of the embedded
+	// diagnosis.Past stays valid until the group's position or its members change.
 	Position   Position
 	Rebalanced time.Time
 }
@@ -106,8 +106,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
 	}
 	if past := e.Pasts[g.ID]; past != nil {
-		// The history may show that the offset of another late partition does not move. If so, that partition counts as the
-		// slowest.
+		// The group's history may show that the committed offset is stuck in another partition than f.Slowest. If that partition
+		// also lags (see Group.Late), it becomes the slowest.
 		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() {
 			for p := range g.Late() {
 				if PositionOf(&p) == past.Position {
@@ -153,7 +153,8 @@ func (s *Snapshot) KnowsMembers(g *Group) bool {
 	return g.watchProblem == nil && s.unjudged[g.ID] == ""
 }
 
-// firstToExpire returns the retention of the late topic whose waiting records are deleted first.
+// firstToExpire returns the retention of the topic whose unread records the broker will delete first. It considers only the
+// topics in which the group is late (see Total.IsLate).
 func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
 	var unknown diagnosis.Retention
 	for t := range g.allTopics {

@@ -12,7 +12,8 @@ type finding struct {
 	rank  int32 // the result of diagnosis.Kind.Rank
 }
 
-// diagnose keeps the kinds of a shard's findings, so that scrapes need not diagnose the groups again. All facts must be final.
+// diagnose computes the findings of a shard's groups and stores their kinds, so that scrapes of the metrics need not compute them
+// again. Call it only when all facts are final.
 func (c *computation) diagnose(s *shard) {
 	for i, p := range s.groups {
 		g := s.group(p, c.topics)

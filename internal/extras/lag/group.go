@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// trendStep is the shortest time in milliseconds between the two earlier samples of its lag that a group keeps. The trend
-	// begins at the older sample, so it spans several of a consumer's commits.
+	// trendStep is the shortest time, in milliseconds, between the two past samples of the lag that a Group keeps. The trend is
+	// measured from the older sample, so it spans several of a consumer's commits.
 	trendStep = 30_000
 	// minTrend is the shortest span of a trend, in milliseconds.
 	minTrend = 10_000
@@ -57,7 +57,8 @@ type Group struct {
 // unknown returns the number of partitions whose lag is not fully known.
 func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
 
-// slowest is a partition in which a group may be stuck. A Group keeps its most likely one, and all late ones.
+// slowest describes a partition in which a group may be stuck. A Group keeps one for the partition that is most likely stuck, and
+// one for each partition whose records have waited for diagnosis.Late.
 type slowest struct {
 	topic     int64 // an index of Snapshot.topics
 	partition int64
@@ -192,9 +193,11 @@ func (g *Group) follow(previous *Group) {
 // sinceUnknown is the value of lostSince if the group may have lost its records before the first computation.
 const sinceUnknown = -1
 
-// followLoss sets lostSince, the time at which a computation first found that unread records of the group were deleted. It sets a
-// time only if an earlier computation has seen the group without lost records. Otherwise the time would change whenever nobody
-// asks for the lag for a while. mayBeHidden means that the group may have lost records that Total.lost does not count now.
+// followLoss sets lostSince, the time at which a computation first found that unread records of the group were deleted.
+//
+// The time counts as known only if an earlier computation has seen the group without lost records. Otherwise lostSince would
+// start over after each period in which nobody asks for the lag. mayBeHidden means that the group may have lost records that
+// Total.lost does not count now.
 func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
 	switch {
 	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:
@@ -277,7 +280,8 @@ func (g *Group) Slowest() diagnosis.Partition {
 	return found
 }
 
-// Late returns the late partitions if the group may have consumers. They lack the fields that only Slowest sets.
+// Late returns the partitions in which a record has waited for at least diagnosis.Late. It returns none unless the group may have
+// consumers. The results lack the fields StillSince, TriedSince and Others, which only Slowest sets.
 func (g *Group) Late() iter.Seq[diagnosis.Partition] {
 	return func(yield func(diagnosis.Partition) bool) {
 		for p := range g.latePartitions {
@@ -295,8 +299,8 @@ func (g *Group) partition(p *slowest) diagnosis.Partition {
 	}
 }
 
-// Stalled returns how long the group's slowest offset has certainly not moved, while the group had members and a record
-// was waiting.
+// Stalled returns how long the committed offset of the group's slowest partition has certainly not moved. It counts only the time
+// during which the group had members and a record was waiting.
 func (g *Group) Stalled() time.Duration {
 	if g.Members == 0 {
 		return 0

@@ -7,14 +7,15 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
 
-// outage is the latest period in which brokers did not answer. Consumers could not work then, so it must not make them late.
+// outage is the latest period in which brokers did not answer. Consumers could not work during that period, so it must not cause
+// their groups to be reported as late.
 type outage struct {
 	first, last time.Time // the times of the first and the last computation that have seen it
 	isRunning   bool      // the latest computation has seen it
 }
 
-// follow returns the outage, updated with one more computation. A failure to read the broker's groups extends an outage but never
-// begins one, because such failures also occur after each start of kcoord.
+// follow returns the outage, updated with the latest snapshot of the lag. A failure to read end offsets begins or extends an
+// outage. A failure to read the broker's groups only extends one, because such failures also occur after each start of kcoord.
 func (o outage) follow(s *Snapshot, now time.Time) outage {
 	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
 	hasBrokerProblem := lacksEnds || s.BrokerUnknown != nil
@@ -29,14 +30,14 @@ func (o outage) follow(s *Snapshot, now time.Time) outage {
 	return o
 }
 
-// explains reports whether a rebalance may have come from sessions that timed out in the outage.
+// explains reports whether the outage may have caused a rebalance, because members' sessions timed out.
 func (o outage) explains(r diagnosis.Rebalance) bool {
 	return r.At.After(o.first) && r.At.Before(o.last.Add(diagnosis.Late))
 }
 
-// excuse removes the effects of an outage from a group's facts. It drops the rebalances that the outage explains. The group's
-// records count as waiting only from the outage's end, unless its offset was already stuck before the outage. A long outage
-// changes no facts, because it usually concerns only some partitions.
+// excuse removes the effects of a broker outage from the facts about a group. It drops the rebalances that the outage may have
+// caused. It counts the waiting time of the group's records from the end of the outage, unless the group was already stuck
+// before. It does nothing after a long outage, because a long outage usually affects only some partitions.
 func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause {
 		return

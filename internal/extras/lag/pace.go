@@ -2,14 +2,15 @@ package lag
 
 import "math"
 
-// pace is the trend of one late partition. It has two earlier lags, like Group.old and Group.older. The group's trend is not enough,
-// because its sum can fall while one of its partitions never catches up.
+// pace is the lag trend of one partition in which a group is late. It stores the partition's lag at two earlier times, as
+// Group.old and Group.older do for the whole group. The group's trend is not enough, because the total lag can fall while one
+// partition never catches up.
 type pace struct{ old, older earlierLag }
 
 // earlierLag is the lag of a partition at a time, which is in milliseconds since 1970.
 type earlierLag struct{ at, records int64 }
 
-// follow returns the pace after a computation. The zero value begins a new one.
+// follow returns the pace, updated with a newly computed lag. If p is the zero value, the trend begins with this lag.
 func (p pace) follow(now, records int64) pace {
 	switch current := (earlierLag{now, records}); {
 	case p.old.at == 0:
@@ -20,7 +21,7 @@ func (p pace) follow(now, records int64) pace {
 	return p
 }
 
-// appendTo appends the numbers that pace.read reads. They are relative to a time and a lag.
+// appendTo encodes the pace for pace.read. It stores the times relative to base, and the lags relative to records.
 func (p pace) appendTo(v *varints, base, records int64) {
 	v.add(base-p.old.at, p.old.records-records, p.old.at-p.older.at, p.older.records-records)
 }

@@ -15,7 +15,8 @@ var compiled struct {
 	byPattern map[string]*topicregex.Regex // nil for a pattern that does not compile
 }
 
-// mayMatch also returns true if the pattern does not compile, because a broker may accept more than kcoord does.
+// mayMatch reports whether a subscription pattern may match a topic. It returns true if the pattern does not compile, because a
+// broker may accept patterns that kcoord does not.
 func mayMatch(pattern, topic string) bool {
 	regex := compile(pattern)
 	return regex == nil || regex.Match(topic)

@@ -9,7 +9,7 @@ import (
 
 // Rule adjusts the findings and metrics of a group. The zero value is the default.
 type Rule struct {
-	// IsIgnored means that the group has neither findings nor metrics. Lists still show its lag.
+	// IsIgnored means that kcoord reports no problems (findings) and no metrics for the group. Lists still show its lag.
 	IsIgnored bool
 	// LateAfter is described in diagnosis.Facts.
 	LateAfter time.Duration
@@ -36,9 +36,9 @@ func (r Rules) Of(group string) Rule {
 	return Rule{IsIgnored: toolOf(group) != ""}
 }
 
-// find returns the operator's rule for a group. The groups of console tools are ignored by default. A rule that only sets
-// LateAfter applies to them only if its pattern names the tool. Otherwise a rule that sets LateAfter for all groups would turn on
-// findings for them too.
+// find returns the first of the operator's rules that applies to a group. The groups of console tools are special, because they
+// are ignored by default. A rule that only sets LateAfter applies to such a group only if its pattern names the tool. Otherwise a
+// rule for all groups would make kcoord report problems for the tools' groups too.
 func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {
@@ -50,7 +50,8 @@ func (r Rules) find(group string) (_ Rule, isListed bool) {
 	return Rule{}, false
 }
 
-// IsThrowaway reports whether a group is ignored only because it belongs to a console tool. Such a group still has the metrics of its lag.
+// IsThrowaway reports whether a group is ignored only because it belongs to a console tool, and not because of a rule. Unlike for
+// other ignored groups, kcoord still exports its lag as metrics.
 func (s *Snapshot) IsThrowaway(g *Group) bool {
 	if !g.Rule.IsIgnored {
 		return false
@@ -64,7 +65,7 @@ func (r Rules) IgnoresTopic(topic string) bool {
 	return slices.ContainsFunc(r.IgnoredTopics, func(p *regexp.Regexp) bool { return p.MatchString(topic) })
 }
 
-// toolSuffix matches the ids that Kafka's tools use by default, after their first word.
+// toolSuffix matches the end of a default group id of Kafka's tools, such as "consumer-123" in "console-consumer-123".
 var toolSuffix = regexp.MustCompile(`^(consumer-\d+|share-consumer)$`)
 
 // toolOf returns "console" or "perf" for the default group of such a tool, and otherwise "".

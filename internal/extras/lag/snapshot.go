@@ -27,7 +27,7 @@ type Snapshot struct {
 
 	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
 	BrokerEndsUnknown error
-	// Ranges has the known partitions of the groups' topics. It is nil without HasPartitions.
+	// Ranges has the offset ranges of the known partitions of the groups' topics. It is nil if HasPartitions is false.
 	Ranges Ranges
 	// LateEnds has the end of each partition that Group.Late returns for a group that is not ignored.
 	LateEnds map[timeline.Partition]int64

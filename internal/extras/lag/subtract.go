@@ -23,7 +23,8 @@ type subtraction struct {
 	hasUnassigned bool // in any group so far
 }
 
-// subtract replaces the entries of a shard with their lags. The arguments old and oldTopics are from the previous snapshot.
+// subtract computes the lags of a shard's groups, and replaces the offsets in the shard's data with them. The arguments old and
+// oldTopics are from the previous snapshot.
 func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	var (
 		work                = subtraction{computation: c}
@@ -70,7 +71,7 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	c.HasUnassigned, c.HasRules = c.HasUnassigned || work.hasUnassigned, c.HasRules || hasRules
 }
 
-// lateOffset is a late partition of the previous computation.
+// lateOffset is the offset of a partition in which a group was late when the lag was last computed.
 type lateOffset struct {
 	entity.Offset
 	pace pace
@@ -109,8 +110,8 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 func (s *subtraction) addTopic(entries []entry) {
 	g, topic := &s.group, entries[0].topic
 	unknownBefore := g.unknown()
-	// Each partition that contains records counts as uncommitted, until the loop finds the group's offset for it. That includes
-	// unassigned partitions, because a stuck consumer may have left.
+	// First count every partition that contains records as uncommitted. The loop subtracts those for which the group has an
+	// offset. Unassigned partitions count too, because their consumer may have got stuck and left.
 	t := Topic{uncommitted: int64(s.filled[topic])}
 	s.partitions = s.partitions[:0]
 	for i := range entries {
@@ -173,8 +174,9 @@ func (s *subtraction) restOf(entries []entry) int64 {
 	return records
 }
 
-// lagOf returns the lag of an entry, and counts it in the group if its end or age is unknown. The result has no
-// partitions if the number of records is unknown. The log is nil if the partition has no range.
+// lagOf returns the lag of one partition. If the partition's end offset or the age of its lag is unknown, lagOf raises the
+// group's counter for that case. The result's field partitions is 0 if the number of records is unknown. l is nil if the
+// partition's start and end offsets are unknown.
 func (s *subtraction) lagOf(e *entry, l *log) (one Total) {
 	switch {
 	case e.role == roleFailed:
@@ -212,8 +214,8 @@ func (s *subtraction) after(e *entry, l *log, w timeline.Waiting) Total {
 	return t
 }
 
-// noteWait adds the wait in a partition with lag to the group's fields, and considers the partition as its slowest.
-// It returns the partition's value for Total.recordAge.
+// noteWait updates the group's statistics with how long the records of one partition have waited. It also checks whether this is
+// the group's slowest partition. It returns the partition's value for Total.recordAge.
 func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge int64) {
 	g := &s.group
 	isLate := w.likely >= diagnosis.Late.Milliseconds()

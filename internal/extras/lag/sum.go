@@ -21,7 +21,7 @@ func Reported(records *int64, seconds *float64) Total {
 	return t
 }
 
-// Add adds a part. The flag says that the part has unknown partitions.
+// Add adds a lag to the sum. The argument isPartial means that this lag leaves out partitions whose lag is unknown.
 func (s *Sum) Add(part Total, isPartial bool) {
 	s.total.Add(part)
 	if isPartial {

@@ -13,7 +13,7 @@ func (g *Group) Topics() iter.Seq[Topic] {
 	}
 }
 
-// AllTopics is like Topics, but also returns those in which the lag of all partitions is unknown.
+// AllTopics is like Topics, but also returns the topics in which no partition has a known lag.
 func (g *Group) AllTopics() iter.Seq[Topic] { return g.allTopics }
 
 func (g *Group) allTopics(yield func(Topic) bool) {
@@ -39,7 +39,8 @@ type Topic struct {
 	data                       varints // for each partition its number, lag, age and offset
 }
 
-// appendTo appends the numbers that Group.allTopics reads. The index is that of the topic's name.
+// appendTo encodes t in the format that Group.allTopics reads. The argument index is the position of the topic's name in
+// Snapshot.topics.
 func (t Topic) appendTo(v *varints, index int64) {
 	v.add(index)
 	t.Total.appendTo(v)
@@ -86,7 +87,8 @@ func (t Topic) Offsets() iter.Seq2[int32, int64] {
 // OffsetSum returns the sum of the committed offsets in the partitions whose end is known.
 func (t Topic) OffsetSum() int64 { return t.offsets }
 
-// keptPartition is an item of Topic.data. Only Cache.KeepPartitions keeps such items.
+// keptPartition is the lag and the offset of one partition, as encoded in Topic.data. Partitions are stored there only if
+// Cache.KeepPartitions is set.
 type keptPartition struct {
 	number int32
 	lag    Total

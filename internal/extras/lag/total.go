@@ -12,21 +12,24 @@ type Total struct {
 	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
 	lost       int64 // see Lost
 	maybeLost  int64 // see MaybeLost
-	// recordAge is like age, but leaves out the partitions in which the only waiting offset may be a transaction marker. It is 0
-	// if unknown. In a Snapshot, the observed arrival of a record overrules its timestamp.
+	// recordAge is like age, but leaves out each partition whose only unread offset may be a transaction marker rather than a
+	// record. It is 0 if unknown. In a Snapshot, the time at which kcoord saw a record arrive takes precedence over the record's
+	// timestamp.
 	recordAge int64
 }
 
 // unknownAge is the age of waiting records whose timestamps are not known.
 const unknownAge = -1
 
-// Of returns the lag of an offset at a time. The line may be nil. An offset beyond the end has an unknown age, because
-// it is no position in this log: its consumer will skip records or be reset.
+// Of returns the lag of a committed offset in one partition, at the time at. The argument line has the partition's known
+// timestamps, and may be nil. If the offset is beyond the end of the log, the age is unknown: its consumer will either skip
+// records or be reset.
 func Of(offset int64, log Range, line *timeline.Line, at int64) Total {
 	return totalOf(offset, &log, line, waitingAt(offset, &log, line, at))
 }
 
-// waitingAt describes the records that wait from an offset on. Without a line, their age is unknown.
+// waitingAt describes the unread records from a committed offset on. If line, which has the partition's timestamps, is nil, their
+// age is unknown.
 func waitingAt(offset int64, log *Range, line *timeline.Line, at int64) timeline.Waiting {
 	if first := max(offset, log.Start); line == nil || first >= log.End {
 		return timeline.Waiting{First: first}
@@ -60,8 +63,9 @@ func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) 
 	return t
 }
 
-// OfShare is like Of, for the start offset of a share group. Its members may have finished some of the later records, so OfShare
-// uses the lag that the broker has reported, unless that is negative. The start offset can be stale, so no records count as lost.
+// OfShare is like Of, for the start offset of a share group. The group's members may already have finished some records after
+// that offset. So OfShare prefers the lag that the broker has reported, unless that lag is negative. It counts no records as
+// lost, because the start offset can be stale.
 func OfShare(offset, reported int64, log Range, line *timeline.Line, at int64) Total {
 	if reported == 0 {
 		offset = max(offset, log.End)
@@ -84,7 +88,7 @@ func (t *Total) Add(other Total) {
 	t.recordAge = max(t.recordAge, other.recordAge)
 }
 
-// addUnknown notes a partition with an unknown lag. The age then cannot be 0.
+// addUnknown adds a partition whose lag is unknown. If the total age was 0, it becomes unknown.
 func (t *Total) addUnknown() { t.Add(Total{age: unknownAge}) }
 
 // appendTo appends the numbers that Total.read reads.
@@ -111,11 +115,12 @@ func (t Total) Lag() (records int64, isKnown bool) { return t.records, t.partiti
 // Lost returns the number of records that were deleted before the group committed them.
 func (t Total) Lost() int64 { return t.lost }
 
-// MaybeLost returns the number of partitions in which a single offset was deleted, which may have been a record or a marker.
+// MaybeLost returns the number of partitions in which exactly one offset was deleted before the group committed it. That offset
+// may have been a record, or only a transaction marker.
 func (t Total) MaybeLost() int64 { return t.maybeLost }
 
-// Age returns the age of the oldest record that waits for the group, in milliseconds. It ignores the partitions whose age is
-// unknown, unless no other partition has lag.
+// Age returns the age of the oldest record that the group has not consumed, in milliseconds. It ignores partitions whose age is
+// unknown. But if only such partitions may have lag, isKnown is false.
 func (t Total) Age() (millis int64, isKnown bool) {
 	return t.age, t.partitions > 0 && t.age != unknownAge
 }

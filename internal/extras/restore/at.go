@@ -8,10 +8,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// At returns the last known positions before a time. It returns no targets unless the group had some offset then.
+// At returns the last known positions of a group before the given time. The result has no targets if the group had no offsets at
+// all then.
 //
-// A partition that had no offset, and has got one since, goes to the start of its log. Without an offset, its consumer
-// might start at the end.
+// If a partition got its first offset only later, its target is the start of its log. Deleting the offset instead could make the
+// consumer start at the end.
 func At(events []history.Event, at time.Time, current map[Partition]int64) Result {
 	split := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(at) })
 	if split < 0 {
@@ -48,9 +49,9 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
-// BeforeStart returns a time that precedes every reset which Undo may miss because of a start of kcoord. A reset shortly before
-// the start has an event, but Judge mistakes the consumer's next commits for further commits of the same client. The second
-// result is false if the group was created after the start.
+// BeforeStart returns a time before every reset that Undo may miss because kcoord started at the time start. Undo can miss a
+// reset that happened shortly before the start. Such a reset has an event, but Judge assumes that the consumer's next commits
+// come from the client that made the reset. The second result is false if the group was created after the start.
 func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
 	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
 		return start, false
@@ -68,7 +69,8 @@ func isBeginning(e *history.Event) bool {
 	return e.Kind == history.Taken || e.Origin() == history.FirstCommit
 }
 
-// lastKnown returns the positions after some events, and the latest time at which all partitions of the group were known.
+// lastKnown returns each partition's last known position after the events. It also returns the time of the latest event that
+// listed all partitions of the group.
 func lastKnown(events []history.Event) (known map[Partition]Target, listedAt time.Time) {
 	known = map[Partition]Target{}
 	for _, e := range events {
@@ -95,9 +97,9 @@ func isSampleOf(sample, p history.Position) bool {
 	return sample.IsSame(p)
 }
 
-// improve uses the events since the time at to correct the last known positions. For each partition, it stops at the first event
-// that is not a periodic sample. It returns the partitions in these events, and the partitions whose offset has gone back at an
-// unknown time.
+// improve corrects the last known positions with the events that happened after the time at. For each partition, it stops at the
+// first event that is not a periodic sample. The result seen has all partitions in these events. The result fallen has those
+// whose offset has gone back at an unknown time.
 func improve(known map[Partition]Target, events []history.Event, at time.Time) (seen, fallen map[Partition]bool) {
 	seen, fallen = map[Partition]bool{}, map[Partition]bool{}
 	isDecided := map[Partition]bool{}
@@ -113,7 +115,8 @@ func improve(known map[Partition]Target, events []history.Event, at time.Time) (
 				delete(known, p)
 				fallen[p] = true
 			}
-			// kcoord does not know which offsets the group had at the broker before kcoord took it over.
+			// A Taken event does not help, because kcoord does not know which offsets the group had at the broker before the
+			// takeover.
 			if isDecided[p] = e.Kind != history.Progress; !isDecided[p] || e.Kind == history.Taken {
 				continue
 			}
@@ -135,8 +138,8 @@ func hasFallen(e history.Event, c history.Change, known Target) bool {
 	return e.Count <= 1 && 0 <= found && found < known.Offset
 }
 
-// inHindsight tries to find a partition's position at the time at from its first recorded change since then. That change may show
-// that the offset did not move in between. If ok is false, the caller keeps the last known position.
+// inHindsight tries to find the position that a partition had at the given time. It uses c, the first recorded change after that
+// time, which may show that the offset did not move in between. If ok is false, the caller keeps the last known position.
 func inHindsight(e history.Event, c history.Change, at time.Time, known Target, isKnown bool) (_ Target, ok bool) {
 	next := Target{Position: c.Before, KnownAt: at}
 	switch {
@@ -150,9 +153,9 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 	return next, c.IsDated && next.Committed.Before(at) && e.Source != history.BrokerPoll
 }
 
-// IsNewer reports whether a consumer has committed the group's first offsets after a time, and the history has no reset or
-// deletion since. It is false if only the history begins after that time. Such a history starts with a sample, or with a change
-// of an existing offset.
+// IsNewer reports whether the group got its first offsets only after the given time, and has had no reset or deletion since. It
+// returns false if the group may be older, and only its history begins after that time. Such a history starts with a sample, or
+// with a change of an existing offset.
 func IsNewer(events []history.Event, at time.Time) bool {
 	known, hasBegun := map[Partition]bool{}, false
 	for _, e := range events {
@@ -208,8 +211,8 @@ func LostTime(events []history.Event, at time.Time) history.Event {
 	return history.Event{}
 }
 
-// isUndatedChange reports whether an event is known only to lie within a period, and changed the offsets in some other way than
-// by ordinary progress.
+// isUndatedChange reports whether an event changed the offsets by more than ordinary progress, and has no exact time. For such an
+// event, kcoord knows only the period in which it happened.
 func isUndatedChange(e history.Event) bool {
 	hasExactTime := e.Since.IsZero() && e.Source != history.BrokerPoll
 	if hasExactTime || len(e.Changes) == 0 || isTopicDeletion(e) {

@@ -20,7 +20,7 @@ const maxRemovalDelay = 24 * time.Hour
 // GroupChange is a change of one group that an undo of many groups can reverse.
 type GroupChange struct {
 	Group string
-	// Event has the time of the first request, and no changes.
+	// Event has the time of the change's first request. Its field Changes is nil.
 	history.Event
 	// IsSelected means that the operator has selected the group, and one of the changed partitions.
 	IsSelected bool
@@ -29,7 +29,8 @@ type GroupChange struct {
 	missing       []Partition // only for history.TopicMissing
 }
 
-// ChangesOf returns the changes of a group, except undos and the ordinary work of consumers. It needs the result of Judge.
+// ChangesOf returns the changes of a group's offsets, except undos and the routine commits of consumers. The events must be a
+// result of Judge.
 func ChangesOf(group string, events []history.Event, isSelected func(Partition) bool) (found []GroupChange) {
 	all := changesIn(events)
 	for i, c := range all {
@@ -93,7 +94,7 @@ type Batch struct {
 	groups map[string]bool // those of Changes
 }
 
-// Batches sorts the changes of all groups, and divides them. The oldest batch comes first.
+// Batches sorts the changes of all groups by time, and divides them into batches. The oldest batch comes first.
 func Batches(changes []GroupChange) (all []*Batch) {
 	slices.SortFunc(changes, func(a, b GroupChange) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Group, b.Group)) })
 	latest := map[cause]*Batch{}
@@ -152,9 +153,9 @@ func (b *Batch) IsAround(at time.Time) bool {
 	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
 }
 
-// HasSpared reports whether the stored events of a broker's group prove that the client behind the batch has not committed to
-// that group. Such a commit would have an event, because a commit gets one if the previous commit came from another client: see
-// history.Habit.
+// HasSpared reports whether the client that made the batch has certainly not committed to a group of the broker. The group's
+// stored events can prove that, because the history records each commit that comes from another client than the previous commit:
+// see history.Habit.
 func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	tool := b.Changes[0].Sender().ClientID
 	for _, e := range events {
@@ -169,8 +170,9 @@ func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	return knowsConsumer && !b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll })
 }
 
-// HasSparedOwn is like HasSpared for a group that kcoord owns. kcoord forgets a group's last committer when it restarts or evicts
-// the group. So a commit is sure to get an event only if it has a tool's client id, and the previous commit did not.
+// HasSparedOwn is like HasSpared for a group that kcoord owns. The proof is harder there, because kcoord forgets a group's last
+// committer when it restarts or evicts the group. So the history is sure to record a commit only if the commit has a tool's
+// client id, and the previous commit had none.
 func (b *Batch) HasSparedOwn(events []history.Event) bool {
 	followsTool := false
 	for _, e := range events {
@@ -197,11 +199,11 @@ func (b *Batch) Groups() (ids []string) {
 	return slices.Compact(ids)
 }
 
-// IsExact reports whether the changes are known to belong together.
+// IsExact reports whether the changes carry the id of one command, so that they certainly belong together.
 func (b *Batch) IsExact() bool { return b.Changes[0].By.Command.ID != 0 }
 
-// MayHaveRemovedAt reports whether the batch removes the offsets of missing topics, and another such removal at the time at may
-// belong to it.
+// MayHaveRemovedAt reports whether a removal of a missing topic's offsets at the given time may belong to the batch. That
+// requires that the batch consists of such removals too.
 func (b *Batch) MayHaveRemovedAt(at time.Time) bool {
 	return b.cause().isTopicMissing && b.First().Sub(at) <= maxBatchPause && at.Sub(b.First()) <= maxRemovalDelay
 }
@@ -241,8 +243,8 @@ func (b *Batch) mayContinue(other *Batch) bool {
 	return (isSlow || isSplit || isRepeated) && !other.has(func(c GroupChange) bool { return b.groups[c.Group] })
 }
 
-// mayBeAuthorOf reports whether one of kcoord's commands may have made changes that have no author. A failover or a timeout of the
-// broker loses the authors of the requests in flight.
+// mayBeAuthorOf reports whether the kcoord command behind b may also have made the changes in other, which have no recorded
+// author. The history loses the authors of requests that are in flight during a failover, or when the broker times out.
 func (b *Batch) mayBeAuthorOf(other *Batch) bool {
 	own, first := b.Changes[0], other.Changes[0]
 	isAnonymous := first.Source != history.Coordinated && first.By == history.Actor{} && !first.Presumed.IsMember()

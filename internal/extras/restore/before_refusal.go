@@ -8,10 +8,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// BeforeRefusals returns a group's last known offsets from before a refused producer began its work. If the group had by then
-// already committed all offsets of a refused commit, the result is from before the group did so. If a later event sets a lower
-// offset, that offset wins, because a transaction can take back an auto-commit. The result omits the offsets of a topic that was
-// created again, which idOf shows by returning another id.
+// BeforeRefusals returns the last known offsets that a group had before the time began, when a producer with refused commits
+// began its work. The group may have reached all offsets of a refused commit even earlier. In that case, the result has the
+// offsets from before the group reached them.
+//
+// If a later event sets a lower offset, the result has that lower offset, because a transaction can take back an auto-commit. The
+// result omits a topic that was deleted and created again, which is the case if idOf returns a different id.
 func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]int64 {
 	before := events
 	if i := slices.IndexFunc(events, func(e history.Event) bool { return !e.At.Before(began) }); i >= 0 {

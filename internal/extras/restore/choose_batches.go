@@ -33,8 +33,8 @@ func filter(all []*Batch, keep func(*Batch) bool) []*Batch {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Batch) bool { return !keep(b) })
 }
 
-// ChooseLatest chooses the latest batch that was meant for several groups. An undo never counts as a batch, so the choice stays
-// the same if the operator repeats an interrupted undo.
+// ChooseLatest chooses the latest batch of changes that was meant for several groups. The changes made by an undo never form a
+// batch. So if the operator repeats an interrupted undo, ChooseLatest chooses the same batch again.
 func ChooseLatest(all []*Batch) Choice {
 	selected := filter(all, (*Batch).isSelected)
 	accidents := filter(selected, func(b *Batch) bool { return !b.isExpiry() && (b.IsForMany() || !b.IsDoubtful()) })

@@ -13,7 +13,8 @@ type Clock struct {
 	Now time.Time
 
 	repeated []span // the clock has passed these times twice
-	// An event with a date in the future may have happened at any time up to undatedUntil.
+	// Some events may have a timestamp in the future, so their real time is unknown. undatedUntil is the latest time at which
+	// such an event can have happened.
 	undatedUntil time.Time
 }
 
@@ -47,15 +48,15 @@ func (c *Clock) addRepeated(from, to time.Time) {
 	c.repeated = append(c.repeated, span{from, to})
 }
 
-// MayBeTooLate reports whether a timestamp may come from a clock that was ahead. If so, its entry may be older than entries with
-// earlier timestamps.
+// MayBeTooLate reports whether a timestamp may come from a clock that was ahead. If so, the event with this timestamp may have
+// happened before events that have earlier timestamps.
 func (c *Clock) MayBeTooLate(at time.Time) bool {
 	return at.After(c.Now) || slices.ContainsFunc(c.repeated, func(s span) bool { return at.After(s.from) && !at.After(s.to) })
 }
 
-// CanSplitAt reports whether the timestamps show reliably which events came before a past time. They do not in a span that the
-// clock has passed twice. Nor do they in an equally long span before it, because the clock was already ahead by at least that
-// much.
+// CanSplitAt reports whether the timestamps show reliably which events came before the past time at. After the system clock was
+// set back, it runs through the same period twice, and timestamps in that period are unreliable. Timestamps in an equally long
+// period before it are unreliable too, because the clock was already ahead by at least that much.
 func (c *Clock) CanSplitAt(at time.Time) bool {
 	isNear := func(s span) bool { return at.Sub(s.from).Abs() <= s.to.Sub(s.from) }
 	return at.After(c.undatedUntil) && !slices.ContainsFunc(c.repeated, isNear)

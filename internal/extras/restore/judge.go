@@ -15,8 +15,9 @@ var Evidence = append([]history.Kind{history.Committed, history.Taken, history.G
 type LogStarts func(topics []string) map[Partition]history.Position
 
 // Judge decides for each commit among the events whether it was ordinary work or, for example, a reset. It sets the commit's
-// Kind, Verdict, Doubt and Standing, and removes the commits that no undo would offer to reverse. The argument current is a
-// sample of the group's offsets now. Judge calls starts at most once. The result has the order of the log.
+// Kind, Verdict, Doubt and Standing. It omits the commits that the undo command would never offer to reverse. The argument
+// current is a sample of the group's offsets now. Judge calls the function starts at most once. The result has the order of the
+// log.
 func Judge(events []history.Event, current history.Event, starts LogStarts) (judged []history.Event) {
 	events = history.InOrder(applyDismissals(events))
 	moves, tracks := make([][]move, len(events)), make(map[Partition]track, len(current.Changes))
@@ -97,8 +98,8 @@ func applyDismissals(events []history.Event) []history.Event {
 	return events
 }
 
-// findDeleted sets crossesStart for each change of an offset that passes the present start of its log. auto.offset.reset causes
-// such changes.
+// findDeleted sets crossesStart for each change that moves an offset from below the current log start offset to above it.
+// auto.offset.reset causes such changes.
 func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	topics := map[string]bool{}
 	for p, t := range tracks {
@@ -117,7 +118,8 @@ func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	}
 }
 
-// addStarts attaches each stored log start offset to the change of an offset that has passed it.
+// addStarts goes through the log start offsets that are stored in the events. It attaches each one to the commit's change that
+// moved the group's offset past it.
 func addStarts(tracks map[Partition]track, events []history.Event) {
 	for _, e := range events {
 		for _, s := range e.Starts {
@@ -138,8 +140,8 @@ func IsPurged(topic string) bool {
 // IsOtherTopic reports whether two topic ids are known, and differ.
 func IsOtherTopic(a, b [16]byte) bool { return IdentityOf(a, b) == OtherTopic }
 
-// review holds the changes of all partitions in one commit, and judges them together. Its methods return the kind Committed for
-// ordinary work.
+// review holds the changes of all partitions in one commit, and judges them together. If the commit is ordinary work, its methods
+// give the event the kind Committed.
 type review []move
 
 func (v review) any(is func(*move) bool) bool {
@@ -186,7 +188,8 @@ func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	return e
 }
 
-// standing decides whether a commit is a fact, a suspicion or ordinary work. The event's kind must be final.
+// standing decides how certain it is that a commit was unusual, for example a reset. The result is Fact, Suspicion, or Ordinary
+// for a consumer's normal work. Set the event's final Kind first.
 func (v review) standing(e *history.Event) history.Standing {
 	isSameConnection := e.Source == history.Coordinated && !v.any(func(m *move) bool { return m.Committer != history.SameCommitter })
 	hasEpochs := !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.After.LeaderEpoch >= 0 })
@@ -201,7 +204,8 @@ func (v review) standing(e *history.Event) history.Standing {
 	return history.Suspicion
 }
 
-// ofTool judges a client with a tool's id. MirrorMaker and other applications commit with such an id, too.
+// ofTool judges a commit whose client id is that of an admin tool. Such a commit need not be a reset, because MirrorMaker and
+// other applications use such ids too.
 func (v review) ofTool(e history.Event) history.Event {
 	e.Kind = history.Reset
 	switch {
@@ -214,7 +218,7 @@ func (v review) ofTool(e history.Event) history.Event {
 	return e
 }
 
-// ofVisitor judges a client that neither has a tool's id, nor counts as a consumer.
+// ofVisitor judges a commit from a client that is recognized neither as an admin tool nor as one of the group's consumers.
 func (v review) ofVisitor(e history.Event) history.Event {
 	isFar := v.any(func(m *move) bool { return m.isForward() && !m.isRereading && m.step()/2 > m.expected })
 	switch {
@@ -238,7 +242,8 @@ func (v review) ofVisitor(e history.Event) history.Event {
 	return e
 }
 
-// ofConsumer judges a client that counts as a consumer. A tool may still share its client id.
+// ofConsumer judges a commit from a client that counts as one of the group's consumers. The commit may still come from a tool
+// that uses the same client id.
 func (v review) ofConsumer(e history.Event) history.Event {
 	switch {
 	case v.any((*move).isBack):
@@ -247,7 +252,8 @@ func (v review) ofConsumer(e history.Event) history.Event {
 		if !isFar || wentOn { // a job also goes back when it starts from its checkpoint
 			e.Doubt = history.Likely
 		}
-		// A tool may share the consumer's client id, and move other partitions forward.
+		// The commit may come from a tool with the consumer's client id. In that case, the offsets that it moved forward are part
+		// of the reset too.
 		mayBeTool := !wentOn && (isFar || v.any(func(m *move) bool { return m.Committer != history.SameCommitter }))
 		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || (mayBeTool && m.isForward()) })
 	case v.any((*move).hasPassedLost), v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
@@ -301,9 +307,9 @@ func (m *move) resumesAfterTool() bool {
 	return m.followsTool && (m.event.Sender().IsMember() || (m.step()/2 <= m.expected && !m.dropsEpoch()))
 }
 
-// isFarBack reports whether an offset goes back by several times the size of an ordinary commit. That excludes the two ways in
-// which consumers go back by themselves: a late commit after a rebalance, and a job that keeps its offsets elsewhere and
-// overwrites a reset.
+// isFarBack reports whether an offset goes back several times as far as an ordinary commit advances it. It is false in the two
+// cases in which consumers go back by themselves. One is a late commit after a rebalance. The other is a job that keeps its
+// offsets elsewhere, and overwrites a reset.
 func (m *move) isFarBack() bool {
 	return m.isBack() && !m.followsReset && m.step()/history.JumpFactor >= m.usual
 }

@@ -7,16 +7,17 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Mistake is a change of offsets with the standing history.Fact that no operator has reversed or confirmed. Its Result is what an
-// undo of it would do. A change that skips records also includes the resets that directly follow it, because only an undo of the
-// skip recovers the records.
+// Mistake is a change of offsets that was certainly not a consumer's ordinary work (history.Fact), and that no operator has
+// reversed or confirmed. Its Result describes what an undo would do. If the change skipped records, the Mistake also includes the
+// resets that directly follow it, because only an undo of the skip recovers those records.
 type Mistake struct {
 	Result
-	// IsDefault means that Undo chooses it. HasUniqueTime means that UndoAt finds it by the time Reverses.At.
+	// IsDefault means that Undo would choose this mistake. HasUniqueTime means that UndoAt can find it by the time Reverses.At
+	// alone.
 	IsDefault, HasUniqueTime bool
-	// MaySkip means that its undo may skip unread records.
+	// MaySkip means that an undo of the mistake may skip unread records.
 	MaySkip bool
-	// Latest is the time of the latest change that it includes.
+	// Latest is the time of the latest change that the mistake includes.
 	Latest time.Time
 	// Events identifies the events of all changes that the mistake includes. The mistake ends when an operator dismisses them.
 	Events []history.EventID
@@ -63,16 +64,17 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 	return found
 }
 
-// candidate is a change that may be a Mistake. A partition is removed from it when a later change reverses it there. A change
-// that an operator has confirmed is no mistake. It still stays in the ledgers, so that its undo does not count as a mistake
-// either.
+// candidate is a change of offsets that may be a Mistake. When a later change reverses it in a partition, that partition is
+// removed from the candidate. A change that an operator has confirmed is not a mistake. The ledgers still track it, so that an
+// undo of it does not count as a mistake either.
 type candidate struct {
 	*change
 	isDefault, maySkip, isPartlyReversed bool
 	latest                               time.Time
 }
 
-// maxLedger limits the changes of a partition that a later one can reverse.
+// maxLedger limits how many changes a ledger remembers for one partition. A later change cannot count as the reversal of a
+// forgotten one.
 const maxLedger = 256
 
 // ledger follows the changes of one partition in their order, to find those that a later change has reversed or replaced.
@@ -85,7 +87,7 @@ type ledger struct {
 // openChanges are the latest mistakes in a partition that were not reversed, oldest first.
 type openChanges []*openChange
 
-// openChange is a mistake in one partition that no later change has reversed.
+// openChange is the part of a possible mistake that affects one partition, as long as no later change has reversed it there.
 type openChange struct {
 	*candidate
 	included    []int64 // the offsets before the later resets that it includes
@@ -93,8 +95,9 @@ type openChange struct {
 	wasDeletion bool
 }
 
-// add records how c has changed a partition. It deletes the partition from the earlier changes that c reverses. It also deletes
-// the partition from c if c only reverses, repairs or continues an earlier change there, or changes nothing.
+// add records how the change c has affected partition p. If c reverses earlier changes in p, add removes p from those changes. It
+// also removes p from c itself if c is no new mistake there. That is the case if c only reverses, repairs or continues an earlier
+// change, or changes nothing.
 func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 	m, count := c.moves[p], len(l.open)
 	from := l.open.returnsTo(c, p, since)
@@ -124,7 +127,8 @@ func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 	}
 }
 
-// latestMaySkip reports whether an undo of the latest change would pass records that an earlier one has skipped.
+// latestMaySkip reports whether an undo of only the latest change would skip records again, because an earlier change had skipped
+// them or deleted the offset.
 func (o openChanges) latestMaySkip(p Partition) bool {
 	m := o[len(o)-1].moves[p]
 	return !isSkip(m) && slices.ContainsFunc(o[:len(o)-1], func(earlier *openChange) bool {
@@ -137,8 +141,9 @@ func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Off
 
 func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 
-// include merges a later reset of a partition into a recent change that skipped records or deleted the offset. It does not if
-// consumers have committed in between. An undo of that reset is merged too.
+// include merges the later reset c into this change, for partition p, and reports whether it did. This change must be recent, and
+// must have skipped records or deleted the offset. Consumers must not have committed in between. An undo of a merged reset is
+// merged too.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
 	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // a cure ends that one, but not the reset
 		return false
@@ -164,7 +169,8 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 	return true
 }
 
-// returnsTo returns the index of the change whose previous offset c restores in a partition, or len(o).
+// returnsTo finds the earlier change that c reverses in partition p, by setting the offset that the partition had before it. It
+// returns the index of that change, or len(o) if there is none.
 func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
 	if !c.mayBeMistake() && c.Kind != history.Reset { // a consumer that catches up reverses nothing
 		return len(o)
@@ -174,7 +180,7 @@ func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
 		if m := earlier.moves[p]; m.Before.Offset == m.After.Offset && m.Before.Metadata != c.moves[p].After.Metadata {
 			continue
 		}
-		// A match at offset 0 proves little, because any reset to the start of a log can set that offset.
+		// Returning to offset 0 is weak evidence of an undo, because any reset to the start of a log can set that offset.
 		if to >= 0 && to == earlier.moves[p].Before.Offset && (to > 0 || c.Origin().IsRepair() || earlier.first().After(since)) {
 			return i
 		}
@@ -182,7 +188,8 @@ func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
 	return len(o)
 }
 
-// replacesLatest reports whether c repairs the latest change in a partition, although it sets another offset.
+// replacesLatest reports whether c repairs the latest change in a partition, even though c does not restore the exact offset from
+// before that change.
 func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 	m := c.moves[p]
 	to := m.After.Offset
@@ -191,7 +198,8 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 	}
 	last := o[len(o)-1].moves[p]
 	resetsBack := c.Kind == history.Reset && 0 <= to && to < last.After.Offset
-	// Without an earlier offset, only the operator knows where the refused records begin.
+	// If the partition had no offset before, only the operator knows where the records of the refused commit begin. So any reset
+	// backward is far enough.
 	isFarEnough := last.Before.Offset < 0 || to <= last.Before.Offset
 	if o[len(o)-1].Origin() == history.PastRefused && resetsBack && isFarEnough {
 		return true
@@ -209,7 +217,8 @@ func isSameMove(a, b history.Change) bool {
 	return partitionOf(a) == partitionOf(b) && a.Before.Offset == b.Before.Offset && a.After.Offset == b.After.Offset
 }
 
-// mayBeMistake is false for guesses, and for kcoord's own catching up after a restore.
+// mayBeMistake reports whether a change can count as a Mistake. It is false if the change may be a consumer's ordinary work. It
+// is also false if kcoord made the change itself, to adopt the broker's newer offsets after a restore.
 func (c *change) mayBeMistake() bool {
 	return c.Standing == history.Fact && c.Origin() != history.NewerAtBroker
 }

@@ -19,7 +19,8 @@ type Target struct {
 	history.Position
 	// KnownAt is a time at which the partition had this position.
 	KnownAt time.Time
-	// IsSample means that the position comes from a periodic sample, so the group may have been further at the requested time.
+	// IsSample means that the position comes from a periodic sample. So at the requested time, the group may already have had a
+	// higher offset.
 	IsSample bool
 	// IsStart means the start of the log. The other fields say nothing then.
 	IsStart bool
@@ -28,8 +29,8 @@ type Target struct {
 // Result says where the partitions go. The lists are sorted.
 type Result struct {
 	Targets map[Partition]Target
-	// Reverses is the change that the targets reverse. Its field Count is the number of its requests. The function At leaves
-	// Reverses zero.
+	// Reverses is the change that is undone by setting the offsets in Targets. Its field Count is the number of requests that
+	// made this change. In a result of At, Reverses is zero.
 	Reverses history.Event
 	// Continued lists the partitions in Targets whose offset has moved again since the reversed change.
 	Continued []Partition
@@ -61,16 +62,18 @@ func mayBeExpiry(e history.Event) bool {
 	return e.Origin() == history.Expiry || hasNoAuthor(e)
 }
 
-// hasNoAuthor reports whether the broker itself may have made a change.
+// hasNoAuthor reports whether an event at the broker names no client and is not a commit. The broker itself may have made such a
+// change.
 func hasNoAuthor(e history.Event) bool {
 	return e.Source != history.Coordinated && !e.IsCommit && e.By == history.Actor{}
 }
 
-// Deleted returns the last offsets of a group before its latest deletion or expiry. Reverses is zero if there was none.
+// Deleted returns the last offsets that a group had before its latest deletion or expiry. Result.Reverses is zero if the group
+// was never deleted and has never expired.
 //
 // Offsets expire one by one before their group does, and a group without offsets expires soon. So Deleted searches backward from
-// the group's end for the last offsets that it lost, and adds the offsets that expired earlier. The broker does not say why it
-// has removed an offset, so every removal without a known author may be an expiry.
+// the group's end for the last offsets that the group lost, and adds the offsets that expired earlier. The broker does not say
+// why it has removed an offset, so every removal without a known author may be an expiry.
 func Deleted(events []history.Event, current map[Partition]int64) Result {
 	r := Result{Targets: map[Partition]Target{}}
 	lost, isSeen := map[Partition]history.Change{}, map[Partition]bool{}
@@ -108,7 +111,8 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 }
 
 // Missing returns the partitions that have lost their offsets, and that r does not restore. The argument r is a result of Undo or
-// Deleted. A loss before the reversed change counts only if that change also removed offsets, because offsets expire one by one.
+// Deleted. Missing normally ignores offsets that were lost before the change r.Reverses. It includes them if that change also
+// removed offsets, because offsets expire one by one.
 func Missing(events []history.Event, r Result, current map[Partition]int64) []Partition {
 	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
 	missing := map[Partition]bool{}

@@ -9,16 +9,18 @@ import (
 // After a timeout, librdkafka can send an old commit after a newer one. The offset then goes back a little, and the consumer's next
 // commit makes up for that.
 
-// retryGrace is how long a consumer has to commit its previous offset again, before a small step back counts as a rewind.
-// Consumers commit every five seconds by default.
+// retryGrace is how long a consumer has to return to its previous offset, after a commit has moved the offset back a little. If
+// it does not return in time, that commit counts as a rewind. Consumers commit every five seconds by default.
 const retryGrace = 8 * time.Second
 
-// IsUndecided reports whether a judged event is a suspicion that can become a fact just because time passes.
+// IsUndecided reports whether a judged event may be the late retry of an old commit. Such an event is only a Suspicion now, but
+// it can become a Fact without any new event, once retryGrace has passed.
 func IsUndecided(e history.Event) bool {
 	return e.Standing == history.Suspicion && e.Verdict == history.MayBeRetry
 }
 
-// findRetries sets the fields mayBeRetry, isOneStep and isMadeUp.
+// findRetries finds the changes that move an offset back and may be late retries of old commits. It sets their fields mayBeRetry,
+// isOneStep and isMadeUp.
 func (t track) findRetries() {
 	const mostRetries = 16 // in a row
 	for i, m := range t {
@@ -37,8 +39,8 @@ func (t track) findRetries() {
 	}
 }
 
-// excuseRetry treats a consumer's commit as ordinary or as a mere suspicion, if it moves offsets back like the late retry of an
-// old commit.
+// excuseRetry handles a consumer's commit that moves offsets back, but looks like the late retry of an old commit. It lowers the
+// commit's Standing to Ordinary or Suspicion.
 func (v review) excuseRetry(e history.Event, now time.Time) history.Event {
 	switch {
 	case !v.any((*move).isBack), v.any(func(m *move) bool { return m.isBack() && !m.mayBeRetry }):

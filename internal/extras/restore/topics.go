@@ -26,10 +26,11 @@ func IdentityOf(then, now [16]byte) Identity {
 	return OtherTopic
 }
 
-// Identities compares the topics of targets with the present ones, whose ids idOf returns.
+// Identities tells for each target whether its offset belongs to the current topic of that name, or to a deleted one. The
+// function idOf returns the id of the current topic.
 //
-// Brokers before Kafka 4.2 store no topic ids. But a coordinator deletes the offsets of a deleted topic, so the topic stays
-// the same while the partition has an offset without interruption.
+// Brokers before Kafka 4.2 store no topic ids with offsets. But a coordinator deletes the offsets of a deleted topic. So if a
+// partition has had an offset the whole time, its topic is still the same.
 func Identities(events []history.Event, targets map[Partition]Target, current map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]Identity {
 	events = withRisingTimes(events)
 	var lostUntil time.Time

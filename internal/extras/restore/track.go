@@ -18,7 +18,8 @@ type move struct {
 
 	wentOn     bool // its sender has committed again, as the same member or on the same connection
 	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
-	// isWhileEmpty means that members normally commit the partition, and that the group had none.
+	// isWhileEmpty means that this commit was made while the group had no members, although members normally commit the
+	// partition's offset.
 	isWhileEmpty    bool
 	replacesMembers bool     // like isWhileEmpty, but its sender has gone on like a consumer
 	isSecondTry     bool     // the previous change was such a commit, too
@@ -27,7 +28,8 @@ type move struct {
 	usual    int64 // the records in an ordinary commit; 0: unknown
 	pace     int64 // like usual, but at least the steps directly before and after this one
 	expected int64 // like pace, but with the backlog after a pause
-	// These flags explain a large step: the consumer reads records again, or this is its first commit after a reset.
+	// These flags explain why a commit may advance the offset unusually far. isRereading means that the consumer reads records
+	// again. followsReset means that this is its first commit after a reset.
 	isRereading, followsReset bool
 	followsTool               bool              // like followsReset, but the state machine has already recorded a Reset or a deletion
 	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
@@ -77,8 +79,9 @@ func (t track) link(current *history.Position) {
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
 		}
-		// If the offset has advanced without an event, the same client has committed again, because another client's commit would
-		// have an event. That does not hold after a Reset, because trimming keeps a Reset longer than the events after it.
+		// A commit by another client would have left an event in the history. So if the offset has advanced without an event, the
+		// same client has committed again. That does not hold after a Reset: trimming may have removed the later events, because
+		// it keeps a Reset longer.
 		hasFurtherCommits := m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
 		m.wentOn = m.wentOn || hasFurtherCommits
 	}
@@ -110,10 +113,11 @@ func (t track) findOutsiders() {
 // for the partition. The field repeats counts the commits from the same member or connection as the commit before.
 type toolRun struct{ commits, repeats int }
 
-// isConsumer reports whether an application commits through an admin client, as MirrorMaker does.
+// isConsumer reports whether the client commits so often that it must be an application. MirrorMaker, for example, commits
+// through an admin client.
 func (r *toolRun) isConsumer() bool { return r.repeats >= 4 || r.commits >= 16 }
 
-// isShort reports whether the commits are certainly an operator's.
+// isShort reports whether the client has made so few commits that it is certainly an operator's tool.
 func (r *toolRun) isShort() bool { return r.commits <= 2 }
 
 func hasToolID(e *history.Event) bool { return e.Sender().HasToolID() && !e.IsTransactional() }
@@ -145,16 +149,17 @@ func (t track) countToolRuns(consumers map[client]bool) {
 	}
 }
 
-// A batch job commits once in each run. It counts as a consumer after runsOfOneClient runs in a row with the same client id, or
-// after runsOfAnyClient runs of the usual size with any client ids.
+// A batch job commits only once in each run, like a tool. It counts as a consumer after runsOfOneClient runs in a row with the
+// same client id. With changing client ids, it needs runsOfAnyClient runs that each advance the offset by a usual amount.
 const (
 	runsOfOneClient = 3
 	runsOfAnyClient = 5
 )
 
-// findConsumers adds the clients that count as consumers of the partition. These have committed several times on one connection,
-// or have returned again and again. If no client has kept committing, the client of the partition's first commit counts. For a
-// group at the broker, that is the first commit in the broker's log, which may lack earlier ones.
+// findConsumers adds the clients that count as consumers of the partition to the map consumers. A client counts if it has
+// committed several times on one connection, or has reconnected many times to commit. If no client has kept committing, the
+// client of the partition's first commit counts. For a group at the broker, that is the first commit that is still in the
+// broker's log.
 func (t track) findConsumers(consumers map[client]bool) {
 	var visitors []client
 	var latest client
@@ -170,7 +175,8 @@ func (t track) findConsumers(consumers map[client]bool) {
 			continue
 		}
 		c := clientOf(m.event)
-		// The same client made the previous commit too, and that commit was ordinary enough to get no event.
+		// The history omits a consumer's routine commits. So if this client also made the previous commit, and the track does not
+		// list that commit, the client is a consumer.
 		wasOrdinary := m.event.Source == history.Coordinated && m.Committer == history.SameCommitter && (i == 0 || !t[i-1].leadsTo(m))
 		if m.wentOn || wasOrdinary || m.event.IsTransactional() {
 			consumers[c], hasOne = true, true
@@ -230,7 +236,8 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 				usual = members
 			}
 		case usual == members && isVisitor:
-			// A member can come and go between two polls, but it would commit leader epochs as before.
+			// A poll can miss a member that joins, commits and leaves between two polls. But a member would keep committing
+			// leader epochs. So a polled commit counts only if it moves the offset back or drops the leader epoch.
 			m.isWhileEmpty = m.event.Source != history.BrokerPoll || m.isBack() || m.dropsEpoch()
 			m.isSecondTry = i > 0 && t[i-1].isWhileEmpty && t[i-1].After.Offset == m.Before.Offset
 		case isTool && (isFirstKnownClient || !isVisitor):
@@ -250,8 +257,8 @@ func (m *move) dropsEpoch() bool {
 // minRateTime is the shortest time over which a rate means anything.
 const minRateTime = 10 * time.Second
 
-// backlog estimates how many records arrive within the duration in. It takes the rate from the ordinary commits that follow m,
-// which have no events.
+// backlog estimates how many records arrive in the partition within the duration in. It takes the rate from the progress that the
+// offset has made after m, up to the partition's next recorded change or to its current offset.
 func (m *move) backlog(in time.Duration) int64 {
 	records, took := m.next.Offset-m.After.Offset, m.next.Committed.Sub(m.event.At)
 	if m.After.Offset < 0 || records <= 0 || took < minRateTime {
@@ -260,8 +267,8 @@ func (m *move) backlog(in time.Duration) int64 {
 	return int64(min(float64(records)*in.Seconds()/took.Seconds(), 1<<60))
 }
 
-// measure compares each change of the offset with the ordinary commits before and after it. It sets the fields usual, pace and
-// expected, and the flags that follow from them.
+// measure compares each change of the offset with the ordinary commits before and after it. It sets move.usual, move.pace and
+// move.expected, and the flags that depend on them, such as move.isJump.
 func (t track) measure(isConsumer func(*move) bool) {
 	var usual, highest int64
 	var steady *move // the latest move whose sender has gone on for some time
@@ -316,8 +323,9 @@ func (t track) measure(isConsumer func(*move) bool) {
 // hasSuccessor reports whether the client that made the commit t[i] has committed an offset for this partition again.
 func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && t[i].leadsTo(t[i+1]) }
 
-// findOtherSenders sets isOtherSender for the commits that may come from a tool with the consumer's client id. It marks a commit
-// whose client commits only once, if the previous client kept committing or was marked too.
+// findOtherSenders sets isOtherSender for the commits that may come from a tool that uses the consumer's client id. It marks a
+// commit if a new sender makes it and never commits again. In addition, the previous sender must have committed repeatedly, or
+// its commit must be marked too.
 func (t track) findOtherSenders() {
 	if t.oftenCommitsOnce() {
 		return
@@ -327,12 +335,14 @@ func (t track) findOtherSenders() {
 		if !m.isForward() || m.followsReset || m.event.IsTransactional() || t.hasSuccessor(i) {
 			continue
 		}
-		// After a restart of kcoord, only the hosts can be compared.
+		// After a restart, kcoord does not know who made the previous commit. So only the hosts of the two events can be
+		// compared.
 		hasOtherHost := m.Committer == history.UnknownCommitter && m.event.Sender().Host != previous.event.Sender().Host
 		isOther := m.Committer > history.SameCommitter || hasOtherHost
 		wasSteadyBeforeRestart := previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter || wasSteadyBeforeRestart
-		// A marked commit may in fact be the consumer's last one, on a new connection. So the commit after it can be marked too.
+		// A commit with isOtherSender may in fact be the consumer's last one, sent on a new connection. So the next commit can
+		// get the flag too.
 		m.isOtherSender = isOther && (wasSteady || previous.isOtherSender)
 	}
 }
@@ -359,8 +369,8 @@ func (m *move) leadsTo(next *move) bool {
 		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
 }
 
-// stepAfter returns how far the next commit of the same client has advanced the offset, or 0. If there is no such commit and the
-// usual step is unknown, it returns the client's whole progress after t[i].
+// stepAfter returns how far the client of t[i] advanced the offset with its next commit. If the track has no such commit, the
+// result is 0. But if the size of a usual commit is unknown too, the result is the client's whole progress after t[i].
 func (t track) stepAfter(i int) int64 {
 	m := t[i]
 	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
@@ -393,23 +403,24 @@ func (t track) excuseBursts() {
 	}
 }
 
-// hasPassedLost reports whether the previous offset is known to have been below the start of its log. If kcoord saw that start
-// only just after the commit, the commit must also be a large step. That is because a consumer at the start of a log reads
-// records just before their deletion.
+// hasPassedLost reports whether the offset before this change is known to have been below the partition's start offset. If kcoord
+// saw that start offset only just after the commit, the commit must also advance unusually far. Otherwise it may come from a
+// consumer that has read the oldest records just before their deletion.
 func (m *move) hasPassedLost() bool {
 	isUnexplained := m.isLarge() && !m.isRereading && !m.followsTool
 	return m.start != nil && (m.start.WasSeenBefore || isUnexplained)
 }
 
-// isPastDeleted reports whether a change of an offset looks like the work of auto.offset.reset.
+// isPastDeleted reports whether a change skips deleted records, as a consumer does when it falls back to auto.offset.reset.
 func (m *move) isPastDeleted() bool {
 	passesStoredStart := m.start != nil && !m.isRereading
 	passesPresentStart := m.crossesStart && m.mayBePastDeleted()
 	return m.hasPassedLost() || passesStoredStart || passesPresentStart
 }
 
-// mayBePastDeleted reports whether it makes sense to compare a commit with the present start of its log. For most commits it does
-// not, because retention sooner or later moves the start through the range of every commit.
+// mayBePastDeleted reports whether a commit is suspicious enough to be compared with the current start offset of its partition.
+// Most commits are not. Retention keeps advancing the start offset, so for any commit it will at some time lie between the old
+// and the new offset.
 func (m *move) mayBePastDeleted() bool {
 	isRunningMember := m.event.Sender().IsMember() && m.Committer == history.SameCommitter
 	return m.event.IsCommit && m.isForward() && m.isLarge() && !isRunningMember && !IsPurged(m.Topic)

@@ -9,26 +9,31 @@ import (
 )
 
 const (
-	// maxPause is the longest time between two requests of one change. Tools send a request for each topic or partition,
-	// and the members of a group commit one after the other.
+	// maxPause is the longest time between two requests that still count as one change of offsets. Tools send a separate request
+	// for each topic or partition, and the members of a group commit one after the other.
 	maxPause = 10 * time.Second
-	// maxStagger is the longest time between the jumps of two members, which may start one after the other.
+	// maxStagger is the longest time between two forward jumps of offsets that still count as one change. It is long, because the
+	// members of a group may start one after the other.
 	maxStagger = 15 * time.Minute
-	// maxIncident is the time within which changes may belong to one incident. Undo ignores a small single commit that is so close to a
-	// clearer change.
+	// maxIncident is the longest time between two changes that may belong to the same incident. Undo ignores a small single
+	// commit within this time of a change that is more likely to be an accident.
 	maxIncident = time.Hour
-	// maxQuietTime is the longest time between two commits that skip the records of the same refused commit. It is long, because
-	// a partition gets its commit only when its next record arrives.
+	// maxQuietTime applies to commits that skip the records of a transactional commit that kcoord has refused. Two of them count
+	// as one change if they are at most this far apart. The time is long, because a consumer commits for a partition only after
+	// the next record arrives there.
 	maxQuietTime = 24 * time.Hour
-	// maxOpen is how many changes can have their requests interleaved.
+	// maxOpen is how many changes are searched for the one that a request belongs to. The requests of several changes can be
+	// interleaved.
 	maxOpen = 8
 	// maxCandidates limits Result.Candidates.
 	maxCandidates = 20
 )
 
-// Undo returns the positions before the latest change. It needs the result of Judge, and the group's offsets now.
+// Undo returns the positions that a group had before its latest change of offsets. The events must be the result of Judge, and
+// current must have the group's present offsets.
 //
-// If the latest change may be ordinary work, the operator may mean an earlier one. The result then has only Candidates.
+// If the latest change may be a consumer's ordinary work, the operator may want to undo an earlier one. The result then has only
+// Candidates.
 func Undo(events []history.Event, current map[Partition]int64) Result {
 	r := choose(changesIn(slices.DeleteFunc(slices.Clone(events), isBurst)), current)
 	if len(r.Targets) == 0 && len(r.Candidates) == 0 && slices.ContainsFunc(events, isBurst) {
@@ -43,7 +48,8 @@ func isBurst(e history.Event) bool {
 	return e.Standing == history.Ordinary && e.Doubt == history.Possible && e.Verdict == history.MuchFurther && e.Sender().IsMember()
 }
 
-// choose reverses the one change that the operator can mean, or else returns the candidates. The newest change comes first in all.
+// choose returns the undo of one change if it is clear which change the operator wants to undo. Otherwise it returns the
+// candidates. The slice all must be ordered from the newest change to the oldest.
 func choose(all []*change, current map[Partition]int64) Result {
 	var open []int // the changes that have left something to undo
 	for i, c := range all {
@@ -77,9 +83,9 @@ func choose(all []*change, current map[Partition]int64) Result {
 	return candidates(all, open)
 }
 
-// oldestCoversAll reports whether an undo of the oldest candidate is safe, whichever candidate the operator means. The oldest
-// must be certain, and the others must be weak suspicions within maxIncident of it. Its undo must also go back at least as far as
-// each of theirs, so that it skips no record.
+// oldestCoversAll reports whether it is safe to undo the oldest candidate, whichever candidate the operator had in mind. That
+// requires three things. The oldest candidate is certainly not a consumer's ordinary work. All others may be ordinary work, and
+// lie within maxIncident of it. And its undo goes back at least as far as the undo of any other, so that it skips no record.
 func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
 	oldest := all[open[len(open)-1]]
 	if oldest.Doubt != history.Certain {
@@ -104,7 +110,7 @@ func oldestCoversAll(all []*change, open []int, current map[Partition]int64) boo
 	return true
 }
 
-// UndoAt is like Undo, for the change that has an event at a time.
+// UndoAt is like Undo, but reverses the change that has an event at the given time, instead of the latest change.
 func UndoAt(events []history.Event, at time.Time, current map[Partition]int64) Result {
 	all := changesIn(events)
 	find := func(isMeant func(time.Time) bool) (found []int) {
@@ -132,7 +138,8 @@ func candidates(all []*change, chosen []int) (r Result) {
 	return r
 }
 
-// reverseOne also reports the changes around the chosen one that the operator should know of.
+// reverseOne returns the undo of the change all[i]. If the change just before it affected other partitions, and may be part of
+// the same accident, the result names it in Nearby.
 func reverseOne(all []*change, i int, current map[Partition]int64) Result {
 	r := all[i].reverse(current)
 	if i+1 < len(all) {
@@ -169,7 +176,8 @@ func (c *change) touchesAny(moves map[Partition]history.Change) bool {
 	return false
 }
 
-// undoesPartOf reports whether an operator has undone only some partitions of a change. The next undo may mean the rest.
+// undoesPartOf reports whether c is an undo that covered only some partitions of an earlier change. If so, the operator's next
+// undo may be meant for the remaining partitions.
 func (c *change) undoesPartOf(earlier *change) bool {
 	return c.Origin() == history.Undone && len(c.moves) < len(earlier.moves) && c.touchesAny(earlier.moves)
 }
@@ -183,7 +191,8 @@ func (c *change) onlyCreates() bool {
 	return true
 }
 
-// changesIn joins the events that can be reversed into changes, newest first.
+// changesIn combines the reversible events into changes, and returns the newest change first. Several events form one change if
+// they have the same cause.
 func changesIn(events []history.Event) (all []*change) {
 	for _, e := range slices.Backward(events) {
 		if !slices.Contains(Changes, e.Kind) || !e.Origin().IsReversible() {
@@ -202,7 +211,8 @@ func changesIn(events []history.Event) (all []*change) {
 	return all
 }
 
-// joinAny adds an earlier request to the change to which it belongs. No other change of its partitions may lie in between.
+// joinAny adds the earlier request e to the later change that it belongs to, and reports whether it found one. It does not merge
+// across another change of the same partitions.
 func joinAny(later []*change, e *change) bool {
 	for _, c := range slices.Backward(later) {
 		if c.touchesAny(e.moves) {
@@ -222,7 +232,7 @@ func joinAny(later []*change, e *change) bool {
 	return false
 }
 
-// includes reports whether an earlier request has the same cause.
+// includes reports whether the earlier request e has the same cause as c, and so is part of the same change.
 func (c *change) includes(e *change) bool {
 	bothAre := func(kinds ...history.Kind) bool {
 		return slices.Contains(kinds, c.Kind) && slices.Contains(kinds, e.Kind)

@@ -53,7 +53,8 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 	return r, changedAgain
 }
 
-// fate has the chosen change of one partition, and tells whether later changes have undone or replaced it.
+// fate tracks one partition for UndoChosen. It holds the offset change that the caller wants to reverse, and tells whether later
+// changes have already undone or replaced that change.
 type fate struct {
 	history.Change
 	between                  []int64 // the offsets between several chosen changes
@@ -61,14 +62,14 @@ type fate struct {
 	mayHaveReturned          bool // the latest change went back to Before, but the coordinator may not serve it
 }
 
-// confirmsReturn reports whether the current offset proves that a change back to the old offset has taken effect at the
-// coordinator.
+// confirmsReturn reports whether the coordinator is back at the offset from before the chosen change. It applies if the log has
+// an unconfirmed commit of that old offset, and uses the current offset as the proof.
 func (f *fate) confirmsReturn(now int64) bool {
 	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }
 
-// hasCaughtUp reports whether the change moved the offset back, and consumers that are now at the given offset have read those
-// records again.
+// hasCaughtUp reports whether the chosen change was a rewind, and the consumers have since read all rewound records again. The
+// argument is their offset now.
 func (f *fate) hasCaughtUp(offset int64) bool {
 	return !f.isChangedAgain && 0 <= f.After.Offset && f.After.Offset < f.Before.Offset && f.Before.Offset <= offset
 }
@@ -76,7 +77,8 @@ func (f *fate) hasCaughtUp(offset int64) bool {
 // follow updates the fate with a later change of the same partition.
 func (f *fate) follow(later *change, m history.Change) {
 	isUndo := later.Origin() == history.Undone
-	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. Such a commit has no author.
+	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. kcoord knows no author for such
+	// a commit. So a commit from the broker's log counts as confirmed only if its sender is known.
 	isConfirmed := later.Source == history.Coordinated || later.By != history.Actor{} || later.Sender().IsMember()
 	switch {
 	case m.After.Offset == f.Before.Offset && !isConfirmed:

@@ -1,6 +1,6 @@
 package clients
 
-// Outcome says what kcoord does with an old request.
+// Outcome says what kcoord does with a request in an old version that Kafka 4 has removed.
 type Outcome string
 
 // The outcomes of the policies allow, warn and deny.
@@ -10,7 +10,8 @@ const (
 	Denied  Outcome = "denied"
 )
 
-// Policy decides about old requests. Its values are "allow", "warn" and "deny". The zero Policy allows all requests.
+// Policy decides whether kcoord serves the old request versions that Kafka 4 has removed. Its values are "allow", "warn" and
+// "deny". The zero Policy allows all requests.
 type Policy struct {
 	Default string            // legacy.clients
 	ByID    map[string]string // legacy.clients.ids

@@ -33,8 +33,8 @@ type Usage struct {
 	warnedAt time.Time
 }
 
-// Registry counts old requests. If it is full, it evicts the usage that has been idle for the longest time. The zero
-// Registry is empty, and safe for concurrent use.
+// Registry counts the requests that use old API versions, by client, API and version. If it is full, it evicts the entry that has
+// been idle for the longest time. The zero Registry is empty, and safe for concurrent use.
 type Registry struct {
 	mu      sync.Mutex
 	usages  map[OldRequest]*list.Element

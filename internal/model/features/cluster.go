@@ -19,8 +19,8 @@ func AttachBroker(resp, broker *kmsg.ApiVersionsResponse, meansCluster bool) {
 	}
 }
 
-// OfBroker reads from kcoord's response what AttachBroker has added. The result broker is nil if an older kcoord sent the
-// response.
+// OfBroker extracts the values that AttachBroker has added to an ApiVersions response of kcoord. The result broker has the
+// broker's finalized features. It is nil if an older release of kcoord sent the response.
 func OfBroker(resp *kmsg.ApiVersionsResponse) (broker *kmsg.ApiVersionsResponse, meansCluster bool) {
 	isOwnScope := false
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {

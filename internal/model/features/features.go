@@ -86,7 +86,7 @@ type Call struct {
 	Timeout time.Duration
 }
 
-// Guard keeps kcoord's records and the cluster's features together.
+// Guard keeps the version of kcoord's records consistent with the cluster's feature levels.
 type Guard interface {
 	// MeansCluster reports whether ApiVersions and UpdateFeatures concern the cluster, and not only kcoord's records.
 	MeansCluster() bool

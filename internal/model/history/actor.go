@@ -23,8 +23,8 @@ func ActorOf(ctx context.Context) Actor {
 	return by
 }
 
-// The default client ids of tools that reset offsets. The admin clients of franz-go, librdkafka and Sarama have the same
-// ids as their consumers.
+// The default client ids of tools that reset offsets. The admin clients of franz-go, librdkafka and Sarama are not listed,
+// because they have the same ids as the consumers of these libraries.
 var (
 	toolIDs      = []string{"kadm", "kcl", "rpk", "redpanda-console"}
 	toolPrefixes = []string{"adminclient", "kafkactl", "kafka-ui-admin", "kafbat-ui-admin"}

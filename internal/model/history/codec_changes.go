@@ -109,7 +109,8 @@ func decodeContexts(b []byte, changes []Change) (ok bool) {
 	return true
 }
 
-// readPosition reads the next Before or After into p, which must hold the same field of the previous change.
+// readPosition reads a change's Before or After into p. Positions are stored as differences, so p must hold the previous change's
+// Before or After, respectively.
 func readPosition(r *varint.Reader, p *Position) (flags byte) {
 	if b := r.Bytes(1); len(b) == 1 {
 		flags = b[0]

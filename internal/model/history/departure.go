@@ -24,8 +24,8 @@ func FindDeparture(events []Event, memberID string, refused time.Time) (d Depart
 			}
 			continue
 		}
-		// A member that leaves only after its commit was refused was no zombie. The group may have refused the commit because of
-		// an old generation.
+		// Count only a departure before the refusal. A member that left later was still in the group when its commit was refused,
+		// perhaps because the commit had an old generation.
 		isEarlier := !e.At.Add(-r.Duration).After(refused)
 		if isEarlier && slices.Contains(r.Left, memberID) {
 			d, isVacant, joined = Departure{Because: r.LeftBecause[memberID]}, true, Actor{}

@@ -13,15 +13,15 @@ type Event struct {
 	At   time.Time // in whole milliseconds
 	Kind Kind
 	By   Actor
-	// Detail says more about the cause, in a few words: "undo", "the topic was deleted", "ILLEGAL_GENERATION". It is for people:
-	// decisions use Origin and Verdict.
+	// Detail says more about the cause, in a few words: "undo", "the topic was deleted", "ILLEGAL_GENERATION". It is meant for
+	// people. Code should use Origin and Verdict instead.
 	Detail string
-	// Count is the number of equal events that this one stands for. At is the time of the latest one. 0 means 1.
+	// Count is how many equal events this one stands for. A Count of 0 means one event. At is the time of the latest of them.
 	Count     int
 	Changes   []Change   // sorted by topic and partition
 	Rebalance *Rebalance // only for the kind Rebalanced
 	Txn       *Txn       // only for the events of a transactional id
-	// IsCommit means that the event is a client's commit, and that its kind is only a first impression.
+	// IsCommit means that the event is a client's commit. Its Kind is then only a first guess.
 	IsCommit bool
 	// Since is the start of the period that the history lacks, for the kinds Restored and Gap. For an event that a poll of the
 	// broker has found, it is the time of the previous poll. Zero means unknown.
@@ -31,10 +31,12 @@ type Event struct {
 	// the member that had the partitions, or the one that joined or left. For a commit without such a member, it serves only to
 	// tell different senders apart. Never show it as the author.
 	Presumed Actor
-	// Successor is the member that had a partition of a refused commit at that time. It is zero if that is unknown.
+	// Successor is set for a refused commit. It is the member that owned one of the commit's partitions when the commit was
+	// refused. It is zero if that is unknown.
 	Successor Actor
-	// Starts lists the log start offsets that an earlier commit has jumped over. An event with Starts has the kind Committed, and
-	// no changes. restore.Judge attaches them to that earlier commit, which it reports as a Jump.
+	// Starts lists the log start offsets that an earlier commit has jumped over. The event exists only to store them: it has the
+	// kind Committed, and no changes. restore.Judge attaches the offsets to the earlier commit, and reports that commit as a
+	// Jump.
 	Starts []LogStart
 	// Dismisses lists the events that a Dismissal covers. It uses ids instead of a time, so that a wrong clock cannot make it
 	// cover a later event.
@@ -63,12 +65,13 @@ func (e *Event) ID() EventID {
 type Standing uint8
 
 const (
-	// Fact is the only standing on which findings, alerts and advice rest.
+	// Fact means that the event was certainly not a consumer's normal progress. Only such events lead to findings, alerts and
+	// advice.
 	Fact Standing = iota
 	// Suspicion is a commit that may be an accident. The history shows it, and its Detail says "may have".
 	Suspicion
-	// Ordinary means that a commit looks like a consumer's work. Only an undo lists such a commit, because a tool can behave like
-	// a consumer.
+	// Ordinary means that a commit looks like a consumer's normal progress. Such a commit is listed only when an operator asks
+	// for an undo. It may need one, because a tool can behave like a consumer.
 	Ordinary
 )
 
@@ -81,7 +84,8 @@ const (
 	BrokerPoll                // it has compared two answers of the broker, so the event may stand for several
 )
 
-// Sender returns the actor by which a commit is judged.
+// Sender returns the actor that counts as the sender when kcoord judges a commit. That is Presumed for a commit at the broker,
+// and By for all other events.
 func (e *Event) Sender() *Actor {
 	if e.Source != Coordinated && e.IsCommit {
 		return &e.Presumed
@@ -97,7 +101,8 @@ func (e *Event) GoesBack() bool {
 // EndsLostTime reports whether the event marks the end of a period that the history does not cover.
 func (e *Event) EndsLostTime() bool { return e.Kind == Restored || e.Kind == Gap }
 
-// Doubt says how well an event can be told from the ordinary work of consumers. It decides whether an undo may choose the event.
+// Doubt says how certain it is that an event is not just the normal progress of consumers. It decides whether kcoord may choose
+// the event as the one to undo.
 type Doubt uint8
 
 const (

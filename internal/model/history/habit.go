@@ -14,8 +14,9 @@ type Committer struct {
 	session          uint16
 	isMember, isTool bool
 
-	// Only MayContinue uses these fields. host is a hash. mayHaveReconnected means that the client id is neither a tool's nor a
-	// library's default, and that the client has not fetched offsets on this connection: see HasFetched.
+	// Only MayContinue uses these two fields. host is a hash of the client's host. mayHaveReconnected is true if two conditions
+	// hold. The client id is neither a tool's nor a library's default. And the client has not fetched offsets on this connection
+	// (see HasFetched).
 	host               uint16
 	mayHaveReconnected bool
 }
@@ -60,7 +61,8 @@ type Commit struct {
 	Edit Edit
 }
 
-// MayBeOrdinary reports whether a commit with these causes can be a consumer's work that needs no event.
+// MayBeOrdinary reports whether a commit with these causes may be a consumer's ordinary progress. Such a commit may be left out
+// of the history.
 func (c *Commit) MayBeOrdinary(causes Cause) bool {
 	return causes&(GoesBack|LooksLikeTool) == 0 && (c.IsPending || !c.By.isTool)
 }
@@ -91,10 +93,10 @@ func HabitOf(b uint64) Habit {
 	return Habit{uint16(b), uint16(b >> 16), Step(b >> 32), uint8(b >> 40), uint8(b >> 48), habitFlags(b >> 56)}
 }
 
-// IsJump reports whether a step is much larger than the usual one.
+// IsJump reports whether advancing the offset by step records is much more than this partition's commits usually do.
 func (h Habit) IsJump(step int64) bool { return IsJump(step, h.Usual()) }
 
-// IsJump reports whether a step is much larger than a usual one.
+// IsJump reports whether a commit advances an offset much further than usual. Both arguments are numbers of records.
 func IsJump(step, usual int64) bool { return step > MinJump && step/JumpFactor > usual }
 
 type habitFlags uint8
@@ -105,8 +107,8 @@ const (
 	hasClientTime                        // see Commit.HasClientTime
 	hasMoved                             // the latest commit has moved the offset, or is a tool's Edit
 	isNoted                              // the latest commit has an event
-	// The commit after an event shows whether the sender keeps committing, and at which pace. So these flags give that commit an
-	// event even if the counters have reached their limits.
+	// The commit that follows a recorded one shows whether the sender keeps committing, and at which pace. So these flags make
+	// the history record that next commit, even if the Habit's limits on events are reached.
 	awaitsNewCommitter // record the next commit if it has another committer
 	awaitsAny          // record the next commit in any case
 )
@@ -130,7 +132,7 @@ const (
 	freeJumps  = 4
 )
 
-// Cause is a set of reasons for the event of a commit.
+// Cause is a set of reasons why a commit needs an event in the history.
 type Cause uint8
 
 const (
@@ -184,8 +186,9 @@ func (h *Habit) setCommitter(c Committer) {
 	}
 }
 
-// isEditOfTool judges a commit that keeps the offset. Some applications replace their metadata with each commit, also
-// without being members. A tool that knows nothing of the metadata erases it.
+// isEditOfTool reports whether a commit that changes only the offset's metadata seems to come from a tool. New metadata alone is
+// no evidence, because some applications replace it with each commit, even without being members. But a tool that knows nothing
+// of the metadata erases it.
 func (h *Habit) isEditOfTool(c *Commit) bool {
 	if c.Edit == NoEdit || c.IsPending || h.newCommitters >= maxTools {
 		return false
@@ -204,7 +207,7 @@ func (h *Habit) isTool(c *Commit, relation Relation) bool {
 	return !c.IsPending && (c.By.isTool || isOutsider)
 }
 
-// causeOf returns the causes for an event of a commit that moves the offset.
+// causeOf returns the reasons why a commit that moves the offset needs an event in the history, or 0 if there are none.
 func (h *Habit) causeOf(c *Commit, from, to int64) (cause Cause) {
 	relation := h.relationTo(c.By.client, c.By.session, c.By.isMember)
 	isTool := h.isTool(c, relation)
@@ -247,8 +250,8 @@ func (h *Habit) relationTo(client, session uint16, isMember bool) Relation {
 	return SameCommitter
 }
 
-// Note counts the event of a commit against the habit's limits. Each partition of the commit counts it, so that the limits hold
-// however many partitions a commit has.
+// Note counts a recorded commit against the habit's limits on events. The caller calls it for each partition of the commit, so
+// that the limits hold however many partitions a commit has.
 func (h *Habit) Note(causes Cause) {
 	const most = 200
 	var flags habitFlags
@@ -270,13 +273,13 @@ func (h *Habit) Note(causes Cause) {
 // IsUnusual reports whether the latest commit needs an event, even if it has not moved this offset back.
 func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
 
-// Context returns the Context to store with a change of the offset. The receiver is the habit before the change, and next is the
-// habit after it.
+// Context returns the facts that the history stores with a change of the offset, so that the change can be judged later. The
+// receiver is the Habit before the change, and next is the Habit after it.
 func (h Habit) Context(next Habit) Context {
 	return Context{h.relationTo(next.client, next.session, next.flags&byMember != 0), h.step, h.flags&isDated != 0}
 }
 
-// SharedHabit returns one habit that can stand for several.
+// SharedHabit merges the habits of several partitions into one that can be used for all of them.
 func SharedHabit(all iter.Seq[*Habit]) (shared Habit) {
 	isFirst := true
 	for h := range all {
@@ -292,7 +295,7 @@ func SharedHabit(all iter.Seq[*Habit]) (shared Habit) {
 	return shared
 }
 
-// Context is what a partition's Habit knew before a change. The zero value means nothing.
+// Context is what a partition's Habit knew before a change of the offset. The zero value means that nothing was known.
 type Context struct {
 	Committer Relation // only for a commit
 	Usual     Step     // of the previous commits
@@ -300,7 +303,8 @@ type Context struct {
 	IsDated bool
 }
 
-// Relation compares a committer with the previous one of the partition. The values are stored, so they never change.
+// Relation says how a committer relates to the partition's previous committer. Relation values are stored on disk, so they must
+// never change.
 type Relation uint8
 
 const (
@@ -310,10 +314,11 @@ const (
 	NewClient
 )
 
-// Step is a number of records, rounded down to three significant bits. 0 means unknown. It is stored.
+// Step is how far a commit advances an offset, in records, rounded down to three significant bits. 0 means unknown. Steps are
+// stored on disk.
 type Step uint8
 
-// StepOf returns the step for a positive number of records.
+// StepOf rounds a number of records down to a Step. The number must be positive.
 func StepOf(records int64) Step {
 	if records < 8 {
 		return Step(records)
@@ -330,8 +335,8 @@ func (s Step) Records() int64 {
 	return int64(4+s&3) << min(s/4-1, 60)
 }
 
-// follow returns the usual step, updated with the step of one more commit. A single jump raises it at most fourfold, so that one
-// jump cannot hide the next.
+// follow returns how far commits usually advance the offset, updated with one more commit. A single jump raises the result at
+// most fourfold, so that one jump cannot hide the next.
 func (s Step) follow(next Step) Step {
 	const fourfold = 8
 	switch {

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// RepeatWindow is how long after Key.At a machine may overwrite the record of an event, to count its repetitions. Nobody
-// else may rewrite or delete the record until then.
+// RepeatWindow is how long a state machine may keep overwriting an event's record, to count repetitions of the event. It begins
+// at the record's Key.At. No other code may rewrite or delete the record during this time.
 const RepeatWindow = 10 * time.Second
 
 const (
@@ -37,7 +37,7 @@ type run struct {
 	count     int
 }
 
-// Begin sets the next sequence number to the end of the shard's log. So no key repeats after a restart.
+// Begin sets the next sequence number to the end offset of the shard's log. This keeps the keys of events unique across restarts.
 func (j *Journal) Begin(end int64) { j.sequence = uint64(end) }
 
 // Add returns the record of an event, and the effect that reports it. The id must not exceed MaxID.
@@ -48,9 +48,10 @@ func (j *Journal) Add(name entity.Name, e Event) (Record, Written) {
 	return written(j.nextKey(name, e), e, 0)
 }
 
-// Repeat is like Add, for events that a client can cause in a tight loop. After a few events that differ only in their times and
-// positions, it overwrites the latest record until RepeatWindow ends. That record keeps the positions from before the first event
-// that it counts, and the lowest positions after any of these events. Repeat may change e.Changes.
+// Repeat is like Add, for events that a client can cause in a tight loop. If events differ only in their times and offsets, only
+// the first few get their own records. The later ones overwrite the latest record and are counted in it, until RepeatWindow ends.
+// In that record, Before has the offsets before the first counted event, and After has the lowest offsets that any counted event
+// has set. Repeat may change e.Changes.
 func (j *Journal) Repeat(name entity.Name, e Event) (Record, Written) {
 	j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return e.At.Sub(r.began) >= RepeatWindow || e.At.Before(r.key.At) })
 	r := run{signature: signature(e), began: e.At}

@@ -8,11 +8,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// KeyPrefix begins the keys of all history records. They are private records, but they are not loaded with their entity.
+// KeyPrefix begins the keys of all history records. Unlike kcoord's other private records, they are not loaded together with
+// their group or transactional id.
 const KeyPrefix = "kcoord.own.h"
 
 // Stream is a class of history records. It comes first in a key, so that one scan finds a stream's records for all groups and
-// transactional ids. The values are stored, so they never change.
+// transactional ids. Stream values are stored on disk, so they must never change.
 type Stream byte
 
 // The streams that the state machines write. Each record is one Event.

@@ -24,7 +24,8 @@ const (
 	Rebalanced
 	// CommitRefused is a transactional commit that the group has refused.
 	CommitRefused
-	// Committed is an unusual commit that moves no offset back: see Habit. Readers judge it, and never show this kind.
+	// Committed is an unusual commit that moves no offset back: see Habit. Readers of the history classify such an event, and
+	// never show it under this kind.
 	Committed
 	// Restored marks the end of a period that the history has lost, because the log was restored or recovered.
 	Restored

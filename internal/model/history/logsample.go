@@ -1,6 +1,6 @@
 package history
 
-// LogSample has the ranges that the logs of a topic had at one time.
+// LogSample holds the start and end offsets of a topic's partitions at one point in time.
 type LogSample struct {
 	At      int64    // in milliseconds since 1970
 	TopicID [16]byte // zero: unknown

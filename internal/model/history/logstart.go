@@ -6,15 +6,15 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// LogStart says that a commit has moved an offset from below the start of its log to that start or further. kcoord saw the start
-// before the commit, or within seconds after it. A start that it sees later proves nothing, because retention sooner or later
-// moves the start through the range of every commit.
+// LogStart records that a commit has moved a group's offset from below the log start offset to that offset or beyond. kcoord must
+// have seen the log start offset before the commit, or within seconds after it. A later observation proves nothing, because
+// retention sooner or later deletes the records that any commit has passed.
 type LogStart struct {
 	Topic     string
 	Partition int32
 	Commit    time.Time // Event.At of the commit
 	Offset    int64     // the start
-	// WasSeenBefore means that kcoord saw the start while the group still had its old offset.
+	// WasSeenBefore means that kcoord saw this log start offset before the commit, while the group still had its old offset.
 	WasSeenBefore bool
 }
 

@@ -12,9 +12,10 @@ type Place struct {
 	Sequence uint64
 }
 
-// SetPlace gives a stored event its Place, if a state machine has written it. The sequence numbers of other events say nothing
-// about the order in the log. The watcher's events are ordered by their times instead, which the watcher keeps from going back.
-// Their sequence numbers only show which of them were written before the clock went back: see orderWatched.
+// SetPlace gives a stored event its Place in the log, if a state machine has written it. Only for such events does the sequence
+// number show the order in the log. The watcher's events are ordered by their times instead, and the watcher keeps these times
+// from going back. They get only the sequence number, which shows whether they were written before the clock went back: see
+// orderWatched.
 func (e *Event) SetPlace(at time.Time, sequence uint64) {
 	if e.Source != Coordinated {
 		e.Place.Sequence = sequence
@@ -23,7 +24,7 @@ func (e *Event) SetPlace(at time.Time, sequence uint64) {
 	}
 }
 
-// IsOrdered reports whether the log gives the order of the event.
+// IsOrdered reports whether the event has a known place in its shard's log, which orders it among other events.
 func (e *Event) IsOrdered() bool { return !e.Place.At.IsZero() }
 
 // rank orders events with equal times: samples come first, and the broker's events last.
@@ -58,8 +59,9 @@ func OrderedTimes(events []Event) []time.Time {
 	return times
 }
 
-// orderWatched lowers the times of the watcher's events that were written before a Gap with the origin ClockWentBack, so that they
-// do not sort after it.
+// orderWatched corrects the order of the watcher's events after the clock has gone back. A Gap with the origin ClockWentBack
+// marks that moment. If an event was written before the Gap but has a later time, orderWatched lowers its entry in times to that
+// of the Gap.
 func orderWatched(events []Event, times []time.Time) {
 	for i := range events {
 		mark := &events[i]

@@ -11,7 +11,7 @@ import (
 type Origin uint8
 
 const (
-	// Request is a request of a client or an operator. Its text has no meaning for kcoord.
+	// Request means that a request of a client or an operator has caused the event. kcoord does not interpret the event's Detail.
 	Request Origin = iota
 
 	Undone        // the plan of an undo
@@ -39,7 +39,7 @@ const (
 	FirstCommit // the group had no offsets before; only kcoord's own groups have this origin
 )
 
-// reversal says which undo can reverse a change.
+// reversal says whether a change of offsets can be undone, and whether an undo of many groups at once includes it.
 type reversal uint8
 
 const (
@@ -78,8 +78,9 @@ var origins = [...]struct {
 	FirstCommit:    {phrase: "first commit", reversedBy: anyUndo, isByClient: true},
 }
 
-// OriginOf derives the origin of an event from its kind and its Detail. An operator's plan can set any Detail. But a plan always
-// has an author, so its event cannot pose as a change by kcoord or the brokers.
+// OriginOf derives the origin of an event from its kind and its Detail. An operator's plan can set any Detail, even one that
+// kcoord uses for its own changes or those of the brokers. The event is still recognized as an operator's, because a plan always
+// has an author.
 func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 	named := originNamed(text)
 	switch {
@@ -117,7 +118,7 @@ func originNamed(text string) Origin {
 // Origin returns the cause of the event.
 func (e *Event) Origin() Origin { return OriginOf(e.Kind, e.By != Actor{}, e.Detail) }
 
-// Phrase returns the Detail that gives an event the origin. For RestoredTo, use RestoreReason.
+// Phrase returns the text that an event stores in its Detail to have this origin. For RestoredTo, use RestoreReason.
 func (o Origin) Phrase() string { return origins[o].phrase }
 
 // IsRepair reports whether an operator has brought earlier offsets back from the history.
@@ -126,13 +127,13 @@ func (o Origin) IsRepair() bool { return origins[o].isRepair }
 // IsReversible reports whether an undo of one group can reverse the change.
 func (o Origin) IsReversible() bool { return origins[o].reversedBy != noUndo }
 
-// IsReversibleForMany reports whether an undo of many groups can reverse the change.
+// IsReversibleForMany reports whether an undo that covers many groups at once can reverse a change with this origin.
 func (o Origin) IsReversibleForMany() bool { return origins[o].reversedBy == anyUndo }
 
 // IsByClient reports whether a client or an operator may have caused the event.
 func (o Origin) IsByClient() bool { return origins[o].isByClient }
 
-// TimeLayout is the form of the time of an event, in UTC. It is part of a stored phrase.
+// TimeLayout is the format of an event's time, in UTC. Stored events contain times in this format: see RestoreReason.
 const TimeLayout = "2006-01-02T15:04:05.000Z"
 
 // RestoreReason returns the reason of a plan with the origin RestoredTo.
@@ -157,7 +158,8 @@ func (e *Event) HasSameCause(other *Event) bool { return e.By == other.By && e.D
 // IsConfirmed reports whether an operator has confirmed the event: in the plan of one of kcoord's own commands, or with a Dismissal.
 func (e *Event) IsConfirmed() bool { return e.By.Command.ID != 0 || e.IsDismissed }
 
-// IsConfirmedDeletion reports whether a confirmed event only deletes offsets or a group, and is no repair.
+// IsConfirmedDeletion reports whether an event only deletes offsets or a group, and an operator has confirmed it. It is false if
+// the deletion was part of restoring earlier offsets from the history.
 func (e *Event) IsConfirmedDeletion() bool {
 	keepsOffset := func(c Change) bool { return c.After.Offset >= 0 }
 	return e.IsConfirmed() && !e.Origin().IsRepair() && !slices.ContainsFunc(e.Changes, keepsOffset)

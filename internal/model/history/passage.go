@@ -31,7 +31,7 @@ func Mark(partition int32, offset int64) uint64 {
 	return uint64(offset) ^ uint64(partition)*0x9e3779b97f4a7c15
 }
 
-// Answered returns the second announcement of a passage.
+// Answered returns the Passage that announces whether the broker has accepted the request of p. It has the same ID as p.
 func (p *Passage) Answered(isAccepted bool) *Passage {
 	if isAccepted {
 		return &Passage{ID: p.ID, Outcome: Accepted}

@@ -19,7 +19,7 @@ type Put struct {
 	Records []Record
 }
 
-// Entity makes Put a request to both state machines, that of groups and that of transactional ids.
+// Entity implements the Request interfaces of both the group and the transaction state machine.
 func (p Put) Entity() (id string, one bool) { return p.ID, false }
 
 // Written is an effect that the state machines of groups and of transactional ids emit. It reports that the record of an event is
@@ -28,7 +28,7 @@ type Written struct {
 	Key
 	Bytes int // of the key and the value; for a repeated event, by how much they have grown
 	Hint  Hint
-	// Commit is the stored form of the event if it is a commit that replaces an offset. Otherwise it is empty.
+	// Commit is the encoded event, if the event is an offset commit that replaces an earlier offset. Otherwise it is empty.
 	Commit string
 }
 
@@ -37,14 +37,15 @@ type Hint uint8
 
 const (
 	NoHint Hint = iota
-	// MayBeReset means that restore.Mistakes may find a mistake in the event.
+	// MayBeReset means that the event may be an accidental reset or deletion of offsets. restore.Mistakes decides whether it is.
 	MayBeReset
 	IsRebalance
 	IsExpiry
 )
 
-// HintOf returns the hint for an event. A forward commit gets no hint while the usual size of the group's commits is unknown,
-// because every group has such commits at its start and after a restart.
+// HintOf returns the hint for an event. A commit that advances an offset counts as a possible reset only if kcoord knows how far
+// the group's commits usually advance. Without that condition, every group would get a hint when it starts and after each
+// restart.
 func HintOf(e *Event) Hint {
 	isJump := func(c Change) bool {
 		step := c.After.Offset - c.Before.Offset
@@ -73,11 +74,13 @@ func HintOf(e *Event) Hint {
 
 // News describes the events that a node has written in some time.
 type News struct {
-	// Changed has the groups whose mistakes may have changed, each with the time of its first new event.
+	// Changed lists the groups with new events that may change the result of restore.Mistakes. Each value is the time of the
+	// group's first new event.
 	Changed map[string]time.Time
 	// Commits has the recent events of commits.
 	Commits []Written
 }
 
-// RecentCommit is the age up to which a commit is compared with the start of its log. See LogStart.
+// RecentCommit is how long after a commit kcoord still checks whether the group's previous offset was below the log start offset.
+// See LogStart.
 const RecentCommit = 30 * time.Second

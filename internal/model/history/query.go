@@ -11,7 +11,8 @@ type Query struct {
 	Kinds        []Kind    // empty: all
 	// Last selects only so many of the latest events that match; 0: all.
 	Last int
-	// WithCurrent appends a sample of the group's current offsets, even if it has none. Events may be newer than it.
+	// WithCurrent appends a sample of the group's current offsets to the result. The sample is appended even if the group has no
+	// offsets. Some of the returned events may be newer than the sample.
 	WithCurrent bool
 }
 

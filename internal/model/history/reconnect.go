@@ -7,8 +7,8 @@ import "time"
 // fetch them when it only reconnects.
 const HasFetched = 1 << 63
 
-// MaxStartPause is the longest time between a group's commits before and after a start of kcoord, if both count as the work of one
-// consumer. It is Flink's default timeout for a checkpoint.
+// MaxStartPause limits the time between a group's last commit before kcoord starts and its first commit afterwards. Within this
+// time, both can count as the work of the same consumer. The value is Flink's default timeout for a checkpoint.
 const MaxStartPause = 10 * time.Minute
 
 // MayContinue reports whether c can be the same process as an earlier committer, on a new connection.
@@ -34,33 +34,38 @@ func (h *Habit) Presume(c Committer) {
 	}
 }
 
-// AwaitsNext reports whether a next commit from c needs an event, because restore.Judge needs it to judge the latest commit.
+// AwaitsNext reports whether the next commit must be stored as an event if it comes from c. That is so while restore.Judge needs
+// that commit to judge the one before it.
 func (h Habit) AwaitsNext(c Committer) bool {
 	return h.flags&awaitsAny != 0 || h.flags&awaitsNewCommitter != 0 && !h.IsOf(c)
 }
 
-// Usual returns the records of an ordinary commit, or 0 if they are unknown.
+// Usual returns by how many records an ordinary commit advances the offset, or 0 if that is unknown.
 func (h Habit) Usual() int64 { return h.step.Records() }
 
-// LimitUsual lowers the usual step to a positive number of records, or sets it if it is unknown.
+// LimitUsual lowers the result of Usual to the given number of records, or sets it if it is unknown. It ignores a number that is
+// not positive.
 func (h *Habit) LimitUsual(records int64) {
 	if records > 0 && (h.step == 0 || records < h.Usual()) {
 		h.step = StepOf(records)
 	}
 }
 
-// IsSettledWith is like IsOf, but it is false while restore.Judge needs the next commit to judge the latest one.
+// IsSettledWith reports whether c was the last one to move the offset, and that commit needs no follow-up. It needs one while
+// restore.Judge must see the next commit to judge it.
 func (h Habit) IsSettledWith(c Committer) bool {
 	return h.IsOf(c) && h.flags&(awaitsNewCommitter|awaitsAny) == 0
 }
 
-// IsUsual reports whether a forward step differs from the usual one by at most JumpFactor.
+// IsUsual reports whether a commit that advances the offset by step records has about the usual size. It may be up to JumpFactor
+// times larger or smaller.
 func (h Habit) IsUsual(step int64) bool {
 	usual := h.step.Records()
 	return usual > 0 && max(step, usual)/JumpFactor <= min(step, usual)
 }
 
-// Reconnect makes the habit treat a new connection as its committer. It does nothing unless IsSettledWith(earlier) is true.
+// Reconnect records that the last committer has moved to a new connection, so that its commits there count as those of the same
+// client. It does nothing unless IsSettledWith(earlier) is true.
 func (h *Habit) Reconnect(earlier, now Committer) {
 	if h.IsSettledWith(earlier) {
 		h.session = now.session

@@ -9,7 +9,8 @@ type Setback struct {
 	End      time.Time     // its end on the right clock
 }
 
-// MayBeAfter reports whether an entry may be from after a time, although its date is earlier.
+// MayBeAfter reports whether a history entry with this date may really have been written after the time at. Its date would then
+// be too early, because the clock was behind.
 func (s Setback) MayBeAfter(date, at time.Time) bool {
 	isAffected := !date.Before(s.From) && !date.After(s.To)
 	return isAffected && date.Before(at) && at.Sub(date) <= s.By && at.Before(s.End)

@@ -11,7 +11,8 @@ type Txn struct {
 	ID     string // only if it is not the id of the history
 	Rule   uint8
 	Serial uint64
-	// SinceFirst and SinceLast say how long before Event.At the first and the latest of the equal events happened.
+	// One event can stand for several equal ones. SinceFirst and SinceLast say how long before Event.At the first and the latest
+	// of them happened.
 	SinceFirst, SinceLast time.Duration
 	Before, After         Producer
 	Other                 Actor // only Principal, ClientID and Host

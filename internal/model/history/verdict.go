@@ -1,6 +1,6 @@
 package history
 
-// Verdict is the reason for the kind and the standing that restore.Judge has given to a commit. It is never stored.
+// Verdict says why restore.Judge has given a commit its Kind and its Standing. It is never stored.
 type Verdict uint8
 
 // Only PastDeleted is a fact.

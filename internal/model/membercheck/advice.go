@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// CureCommand returns the command that ends the refusals of a group.
+// CureCommand returns the command that an operator runs after kcoord has refused a group's transactional commits.
 func CureCommand(group string) string { return shell.Command("kcoord groups cure %s", group) }
 
 // libraries describes Kafka client libraries by the prefix of their default client id. The field change says how an application
@@ -57,7 +57,8 @@ func (r *Refusals) Advice(group string) string {
 	return "Stop the application first, and then run " + CureCommand(group)
 }
 
-// NextStep says what to do about the group's commits without a member, with one step on each line. It returns "" if they need nothing.
+// NextStep tells the operator what to do about the group's transactional commits that name no member. Each step is on its own
+// line. It returns "" if no action is needed.
 func (g Group) NextStep() string {
 	switch {
 	case g.Denied > 0, !g.Refusals.Passed.IsZero():

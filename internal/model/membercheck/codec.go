@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/codec/varint"
 )
 
-// Decode is the reverse of Encode. A missing or unreadable value has no offsets.
+// Decode is the reverse of Encode. For a missing or unreadable value, it returns a Record without offsets.
 func Decode(value []byte) *Record { return decodeInto(new(Record), value) }
 
 func decodeInto(r *Record, value []byte) *Record {
@@ -27,7 +27,7 @@ func decodeInto(r *Record, value []byte) *Record {
 // NoRefusals is the stored Record of a group that has no refusals, and that the broker owns while kcoord checks its commits.
 const NoRefusals = "{}"
 
-// Encode returns the stored form. If no offset is left, that is nil, or NoRefusals for a guarded group.
+// Encode returns the stored form of the record. A record without offsets is stored as nil, or as NoRefusals if IsGuarded is set.
 func (r *Record) Encode() []byte { return new(Cache).Encode(r) }
 
 // Cache keeps the topics of a group's latest Record, both decoded and encoded. Most requests change none of them, and a group may
@@ -109,13 +109,14 @@ func marshal(v any) []byte {
 
 // The stored flags of a partition.
 const (
-	// wasFetched is always set. Without it, a leader of 0.6.0 could refuse an application that has started again.
+	// wasFetched is always set, for compatibility. If a leader that runs release 0.6.0 read a record without this flag, it could
+	// refuse the commits of an application that has restarted.
 	wasFetched = 1 << iota
 	isPassed
 )
 
-// encode returns the partitions as varints. Some numbers are stored as the difference from a similar one. The two zeros fill the
-// fields for further refused offsets, which only release 0.6.0 uses.
+// encode returns the partitions as varints. Refused is stored as the difference from WayBack, and Since as the difference from
+// the previous partition's. The two zeros are placeholders for further refused offsets, which only release 0.6.0 uses.
 func (all partitions) encode() []byte {
 	const usualBytes = 16
 	b := make([]byte, 0, usualBytes*len(all))

@@ -13,7 +13,7 @@ type Pattern[Policy any] struct {
 	Policy Policy
 }
 
-// Exemption returns the step that lets a group commit without a member.
+// Exemption returns the instruction that tells an operator how to let a group commit without a member.
 func Exemption(id string) string {
 	return fmt.Sprintf(`add "%s=allow" to transaction.offset.commit.legacy.groups in each kcoord, and run kcoord config reload`, Escape(id))
 }

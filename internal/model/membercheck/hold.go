@@ -4,13 +4,13 @@ import "slices"
 
 // Hold describes a group at the moment when kcoord began to withhold its offsets from consumers.
 type Hold struct {
-	// Readers lists the members at the start of the hold. They may have read past the refused records, whereas later members have
-	// no position yet.
+	// Readers lists the members that the group had when kcoord began to withhold its offsets. They may have read past the records
+	// of the refused transactions. Members that join later get no offsets, so they have read nothing.
 	Readers []Fingerprint `json:"readers,omitempty"`
 }
 
-// IsHeld reports whether an auto-commit may have moved the group's offsets past refused records, and no transaction has committed since
-// the latest refusal.
+// IsHeld reports whether kcoord must withhold the group's offsets from consumers. That is so if an auto-commit may have moved the
+// offsets past the records of a refused transaction, and no transaction has committed since the latest refusal.
 func (r *Record) IsHeld() bool {
 	if len(r.Topics) == 0 || r.Resumed != 0 || r.IsGuarded {
 		return false

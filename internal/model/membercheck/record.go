@@ -36,20 +36,21 @@ type Record struct {
 
 	// Inputs has the topics to which the group's members subscribed at the first refusal.
 	Inputs []string `json:"inputs,omitempty"`
-	// Began is the earliest time since which a refused producer may have had unprocessed records. 0 means that Begin has not run.
+	// Began is the earliest time at which a producer with a refused commit may have had records that it had not processed. It is
+	// 0 until Record.Begin has run.
 	Began int64 `json:"began,omitempty"`
 	// IsPreceded means that another commit, such as an auto-commit, may have stored a transaction's offsets before kcoord refused
 	// that transaction.
 	IsPreceded bool `json:"preceded,omitempty"`
 	// HasPlainCommit means that a client has advanced an offset outside a transaction after a refusal, as an auto-commit does.
 	HasPlainCommit bool `json:"plainCommit,omitempty"`
-	// Passed is the time of the first commit that has moved an offset beyond its Partition.WayBack.
+	// Passed is when a commit first moved an offset beyond its value from before the refusals (Partition.WayBack).
 	Passed int64 `json:"passed,omitempty"`
 
 	// Hold is set while kcoord withholds the group's offsets from consumers. Records of releases up to 0.7.0 lack it, so use
 	// IsHeld to find out whether a group is held.
 	Hold *Hold `json:"hold,omitempty"`
-	// IsGuarded means that the broker owns the group.
+	// IsGuarded means that the broker owns the group, but kcoord still checks its transactional commits.
 	IsGuarded bool `json:"guarded,omitempty"`
 }
 
@@ -61,13 +62,14 @@ func Stored(s ownership.Status) []byte {
 	return s.Records[Label]
 }
 
-// Topic holds the partitions of a topic for which the Record keeps the offset from before the refusals.
+// Topic holds the Record's entries for the partitions of one topic. Each entry keeps the partition's offset from before kcoord
+// refused the group's commits.
 type Topic struct {
 	ID         [16]byte   `json:"id"`
 	Partitions partitions `json:"partitions"`
 
-	// encoded is the stored form of the topic, including its name. While it is set, other records may share the partitions: see
-	// Record.edit.
+	// encoded caches the stored form of the topic, including its name. While it is set, other Records may share the slice
+	// Partitions, so use Record.edit to change a partition.
 	encoded []byte
 }
 
@@ -76,16 +78,17 @@ type partitions []Partition
 
 func compareNumbers(a, b Partition) int { return cmp.Compare(a.number, b.number) }
 
-// Partition holds the offset from before the refusals, to which a partition can go back without skipping records.
+// Partition holds a partition's committed offset from before kcoord refused the group's commits. The group can return to that
+// offset without skipping records.
 type Partition struct {
 	// WayBack is the committed offset when the partition entered the record, or -1.
 	WayBack int64
-	// Refused is the offset in the commit that has added the partition.
+	// Refused is the offset that the client tried to commit in the request that added this partition to the Record.
 	Refused int64
-	// First says which refusal has added the partition, counted as in Record.Count. It is 0 if a commit outside a transaction has
-	// added it. Since is the time of that commit.
+	// First is the number of the refused commit that added this partition to the Record, counted like Record.Count. It is 0 if a
+	// commit outside a transaction added the partition. In both cases, Since is the time of the commit.
 	First, Since int64
-	// IsPassed means that the committed offset may be beyond unprocessed records.
+	// IsPassed means that the committed offset may have moved past records that the application has not processed.
 	IsPassed bool
 
 	number int32
@@ -102,7 +105,7 @@ type Producer struct {
 	HasBegun bool `json:"begun,omitempty"`
 }
 
-// Fingerprint stands for an id, which may be long.
+// Fingerprint is a hash of an id. Records store it in place of the id, which may be long.
 type Fingerprint uint64
 
 // FingerprintOf returns the same value in all releases.
@@ -118,7 +121,8 @@ type Offset struct {
 	TopicID   [16]byte
 	Offset    int64
 	Committed int64 // the offset before the commit, or -1
-	// MayBePlain is false if Committed is known to come from a transaction. Only Refuse needs it.
+	// MayBePlain means that the offset in Committed may come from a commit outside a transaction. Only Record.Refuse reads this
+	// field.
 	MayBePlain bool
 }
 
@@ -182,8 +186,9 @@ func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []O
 
 	r.enter(now, offsets, r.Count)
 
-	// If no refused offset is ahead of the stored ones, an auto-commit may have stored them already. It proves nothing if only
-	// some are not ahead, because many applications send their positions for all partitions.
+	// If none of the refused offsets is ahead of the committed ones, an auto-commit may already have stored them. If at least one
+	// is ahead, the others are no sign of an auto-commit: many applications send their positions for all partitions, including
+	// those that have not moved.
 	isNew := func(o Offset) bool {
 		p := r.Find(o.TopicPartition)
 		return p == nil || o.Offset > p.WayBack
@@ -230,9 +235,10 @@ func (r *Record) pass(now time.Time, tp entity.TopicPartition) {
 	}
 }
 
-// Begin records when a refused producer started or last committed. The time began is zero if it is unknown. A commit outside a
-// transaction after that time may cover records that the producer has not processed. The argument lastPlain is the time of the
-// group's latest offset that may come from such a commit.
+// Begin records the time began, at which a refused producer started or last committed. That time is zero if it is unknown.
+//
+// If the group has committed offsets outside a transaction since then, they may cover records that the producer has not
+// processed. The argument lastPlain is the latest time at which such a commit may have happened.
 //
 // Only the first refusal of a transactional id counts, because CommitPlain has already seen the later commits.
 func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
@@ -266,8 +272,8 @@ func (r *Record) IsRefused(transactionalID string, id int64, epoch int16) bool {
 	return slices.ContainsFunc(r.Producers, func(p Producer) bool { return p.Name == name && p.ID == id && epoch <= p.NextEpoch })
 }
 
-// CommitInTxn records the offsets of a transaction that commits. It returns the partitions whose offset goes beyond
-// Partition.WayBack for the first time.
+// CommitInTxn records the offsets of a transaction that commits. It returns the partitions whose offset has moved beyond its
+// value from before the refusals (Partition.WayBack) for the first time.
 func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
 	if r.Resumed == 0 {
 		r.Resumed = now.UnixMilli()
@@ -275,9 +281,9 @@ func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.T
 	return r.Commit(now, offsets)
 }
 
-// CommitPlain is like CommitInTxn, for a client's commit outside a transaction. An auto-commit also covers the partitions that
-// the application has polled, but has not yet sent to kcoord in a transaction. So CommitPlain adds these partitions to the record
-// too.
+// CommitPlain is like CommitInTxn, for a client's commit outside a transaction, such as an auto-commit. It also adds each
+// partition whose offset advances to the record. That is needed because an auto-commit covers all records that the application
+// has polled, even in partitions that were not part of a refused transaction.
 func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
 	advanced := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return o.Offset <= o.Committed })
 	r.HasPlainCommit = r.HasPlainCommit || len(advanced) > 0
@@ -297,8 +303,8 @@ func (r *Record) Commit(now time.Time, offsets []Offset) (passed []entity.TopicP
 	return passed
 }
 
-// Reset records that an operator has chosen an offset for a partition. That offset replaces Partition.WayBack, unless the
-// partition already has a lower one.
+// Reset records that an operator has set the offset of a partition. That offset becomes the one to which the group can safely
+// return (Partition.WayBack), unless the record already has a lower one.
 func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 	switch p := r.Find(tp); {
 	case p == nil:
@@ -310,8 +316,9 @@ func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 	}
 }
 
-// FirstRefusals returns the earlier of r.Began and the time of the first refusal. It also returns the offsets of each refused
-// commit that has added partitions to the record. The map's key is Partition.First.
+// FirstRefusals returns when the group's problem began: the earlier of r.Began and the time of the first refused commit. It also
+// returns the offsets with which refused commits have added partitions to the record. They are keyed by the number of the refusal
+// (Partition.First).
 func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.TopicPartition]int64) {
 	at, offsets := cmp.Or(r.Began, r.At), map[int64]map[entity.TopicPartition]int64{}
 	for tp, p := range r.All {
@@ -325,8 +332,9 @@ func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.
 	return time.UnixMilli(at), offsets
 }
 
-// WayBack returns the offset from which a partition skips no record, or -1 for the start of its log. The argument committed is
-// its current offset, or -1. If r.IsPreceded is true, the map earlier has the known offsets from before FirstRefusals.
+// WayBack returns the offset at which a group can resume a partition without skipping a record, or -1 for the start of the log.
+// The argument committed is the partition's current offset, or -1. The map earlier is used only if r.IsPreceded is true. It has
+// the known offsets from before the time that FirstRefusals returns.
 func (r *Record) WayBack(tp entity.TopicPartition, committed int64, earlier map[entity.TopicPartition]int64) int64 {
 	back := committed
 	if p := r.Find(tp); p != nil && (committed < 0 || p.WayBack < committed) {

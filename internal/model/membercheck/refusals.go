@@ -15,7 +15,7 @@ type Client struct {
 	TransactionalID string `json:"txn"`
 }
 
-// clone returns a copy that keeps no request in memory.
+// clone returns a copy with its own strings. The original strings may point into a request, and would keep it in memory.
 func (c Client) clone() Client {
 	return Client{strings.Clone(c.ID), strings.Clone(c.Host), strings.Clone(c.TransactionalID)}
 }
@@ -26,7 +26,8 @@ type Cause uint8
 const (
 	// NoMember means that the commit names no member, and that the setting transaction.offset.commit.legacy refuses such commits.
 	NoMember Cause = iota + 1
-	// NotRestarted means that the group is exempt now, but its refused producers must still start again.
+	// NotRestarted means that the group is now exempt from the member check, but that the producers whose commits were refused
+	// have not restarted yet.
 	NotRestarted
 	_ // released programs know the numbers
 	// StaleMember means that the commit comes from a stale member. Kafka refuses such commits too.
@@ -45,8 +46,8 @@ type Refusals struct {
 	IsHeld        bool // see Record.IsHeld
 	IsGuarded     bool // the broker owns the group
 
-	// Passed is the time at which a commit has moved an offset beyond its value from before the refusals, or zero. If it is set,
-	// Partition is one of the affected partitions.
+	// Passed is the time at which a commit moved an offset beyond the value that it had before the refusals. It is zero if no
+	// commit has done so. Otherwise Partition names one of the affected partitions.
 	Passed    time.Time
 	Partition entity.TopicPartition
 	// HasResumed means that the group's transactions commit again, and have moved offsets beyond their values from before the
@@ -81,8 +82,8 @@ func (r *Record) shrunk() *Record {
 	return &small
 }
 
-// firstOfEachKind keeps one partition for each combination of IsPassed and a missing WayBack, so at most four. Each gets the
-// earliest Since of the partitions with its combination.
+// firstOfEachKind divides the partitions into at most four kinds, by IsPassed and by whether WayBack is known. It returns the
+// first partition of each kind, with Since set to the earliest value in that kind.
 func (all partitions) firstOfEachKind() (kept partitions) {
 	for i := range all {
 		p, k := &all[i], 0

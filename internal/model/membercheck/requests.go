@@ -2,8 +2,8 @@ package membercheck
 
 import "time"
 
-// Begin tells a group when a producer started or last committed. It is sent just after the group has refused that producer's
-// commit. The response is a group.Done.
+// Begin is a request that tells a group when a producer started, or when it last committed. It is sent just after the group has
+// refused a commit of that producer. The response is a group.Done.
 type Begin struct {
 	Group, TransactionalID string
 	At                     time.Time // zero: unknown

@@ -15,22 +15,24 @@ const (
 	maxGroups = 4096
 	// warningPause is the time between two warnings about a group.
 	warningPause = time.Minute
-	// MaxStalePause is the longest time between two refusals of stale members that count together.
+	// MaxStalePause is the longest pause within one series of refused commits from stale members. After a longer pause, a new
+	// series begins.
 	MaxStalePause = 10 * time.Minute
 )
 
 // Group describes the transactional commits of a group that name no current member.
 type Group struct {
 	ID string
-	// By and Seen describe the latest commit without a member. They are zero if the group only has stale members.
+	// By and Seen are the sender and the time of the latest commit that named no member. They are zero if the group is listed
+	// only for commits of stale members.
 	By   Client
 	Seen time.Time
 
 	IsAtBroker bool // and not guarded
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
-	// Denied counts the refused commits that named no member. It is 0 after kcoord groups cure, and once the group's transactions
-	// commit again.
+	// Denied counts the commits that were refused because they named no member. It is reset when the operator runs `kcoord groups
+	// cure`, or when the group's transactions commit again.
 	Denied int64
 }
 
@@ -80,7 +82,7 @@ func (t *Table) row(id string) *row {
 	return r
 }
 
-// dropOlderHalf drops half of the groups, the oldest first. It prefers to keep the groups with refusals.
+// dropOlderHalf drops half of the groups, the oldest first. Groups with refused commits are dropped last.
 func (t *Table) dropOlderHalf() {
 	rows := slices.SortedFunc(maps.Values(t.rows), func(a, b *row) int {
 		return cmp.Or(cmp.Compare(a.refusedAt(), b.refusedAt()), a.Seen.Compare(b.Seen), a.stale.Last.Compare(b.stale.Last), cmp.Compare(a.ID, b.ID))
@@ -91,7 +93,7 @@ func (t *Table) dropOlderHalf() {
 	t.isTruncated = true
 }
 
-// NoteWithoutMember notes a commit that names no member.
+// NoteWithoutMember records that a client has sent a transactional commit that names no member of the group.
 func (t *Table) NoteWithoutMember(id string, by Client, at time.Time, isAtBroker bool) {
 	r := t.row(id)
 	if r.By != by {
@@ -130,8 +132,8 @@ func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
 	return r.hold() != before
 }
 
-// holdState has the facts that decide to which offsets a group must go back while kcoord withholds its offsets. It is zero for
-// other groups.
+// holdState describes a group whose offsets kcoord withholds from its consumers. Its fields decide to which earlier offsets the
+// group must go back. It is zero for other groups.
 type holdState struct {
 	isHeld, isPreceded bool
 	began              int64
@@ -181,7 +183,8 @@ func (t *Table) dropIfEmpty(r *row) {
 	}
 }
 
-// MayWarn reports whether a group's next warning is due, and how many were left out before it.
+// MayWarn reports whether a warning about a group may be logged now. If so, it also returns how many warnings were suppressed
+// since the previous one.
 func (t *Table) MayWarn(id string, now time.Time) (unlogged int, isDue bool) {
 	r := t.row(id)
 	if !r.warnedAt.IsZero() && now.Sub(r.warnedAt).Abs() < warningPause {

@@ -5,9 +5,9 @@ import "strings"
 // StaticMember is a group member with an instance id. Its ID is empty while it joins again after its removal.
 type StaticMember struct{ Instance, ID string }
 
-// drainedMembers holds the static members that kcoord removed when it last gave the group back to the broker. Each one joins
-// again and gets a new member id. So its coordinator mistakes a late request with the old id for the request of a duplicate
-// instance.
+// drainedMembers holds the static members that kcoord removed when it last gave the group back to the broker. Each of them joins
+// again and gets a new member id. If a request with the old member id arrives after that, the coordinator mistakes it for a
+// request from a duplicate instance.
 type drainedMembers struct {
 	ids   map[string]string // by instance id
 	bytes int

@@ -38,7 +38,7 @@ type Move struct {
 	// Cause says why kcoord has begun the move by itself. All phases keep it.
 	Cause string `json:"cause,omitempty"`
 
-	// The driver sets the following fields. A Mover may set Began to restart its time limits.
+	// The code that calls Mover.Step sets the following fields. A Mover may set Began itself, to restart its time limits.
 	Began time.Time `json:"began"`
 	Stamp Stamp     `json:"stamp"`
 	// IsResumed is true if an earlier start or leader logged this phase.
@@ -53,7 +53,8 @@ func (m Move) Record(id string) (key, value []byte) {
 	return keyOf(MovePrefix, id), value
 }
 
-// Restore removes the members of a restored group. Only the machine of groups handles it. The response is nil.
+// Restore is a request that removes the members of a group that comes from a restored log. Only the state machine of groups
+// handles it. The response is nil.
 type Restore struct {
 	entity.Name
 	Renews bool // also restart the retention time of old offsets

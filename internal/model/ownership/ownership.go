@@ -27,7 +27,8 @@ func (o Owner) String() string {
 	return "nobody"
 }
 
-// Stamp identifies a period in which the broker has served a group or transactional id without a break. It is 0 for other owners.
+// Stamp identifies an uninterrupted period in which the broker has owned a group or transactional id. It is 0 if the broker is
+// not the owner.
 type Stamp uint64
 
 // Question asks whether kcoord or the broker owns a group or transactional id. The response is an Answer.
@@ -43,19 +44,20 @@ type Question struct {
 	Recheck bool
 	// IsListed means that the broker has just listed the group or transactional id, so kcoord need not ask the broker.
 	IsListed bool
-	// NoWait asks for the immediate answer Nobody if the question would otherwise wait for a change of the owner.
+	// NoWait means that the question does not wait for a running change of owner. The answer is then Nobody.
 	NoWait bool
 	// Found is the result of a look-up on a client's connection, after an answer with IsHidden. It is Broker if the broker has
 	// the group or transactional id, and Kcoord if it does not.
 	Found Owner
 	// Fenced is a member that the broker has refused with FENCED_INSTANCE_ID, or nil.
 	Fenced *StaticMember
-	// Passage names the author of a request that changes a group at the broker, or is nil.
+	// Passage identifies the client whose forwarded request changes a group at the broker. It is nil for other requests.
 	Passage *history.Passage
-	// Guard, together with Claim, keeps kcoord's member check on for the group although the broker owns it.
+	// Guard applies only together with Claim. It makes kcoord keep checking that the group's transactional commits name a member,
+	// although the broker owns the group.
 	Guard bool
-	// Commit is a transactional commit that the node must check before the broker gets it, or nil. It applies only to guarded
-	// groups: see Guard.
+	// Commit is a transactional commit that the node must check before it forwards the commit to the broker, or nil. The check
+	// applies only to groups for which Guard was set.
 	Commit *Commit
 }
 
@@ -86,7 +88,8 @@ type Answer struct {
 	// IsClaimed means that the broker owns the group or transactional id because of Question.Claim. The group or id may not exist
 	// there.
 	IsClaimed bool
-	// WasDrained is the result of State.WasDrained for Question.Fenced.
+	// WasDrained means that the member in Question.Fenced was fenced because kcoord gave its group back to the broker, and not
+	// because of a duplicate instance.
 	WasDrained bool
 	// IsGuarded is the result of State.IsGuarded.
 	IsGuarded bool

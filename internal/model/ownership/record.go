@@ -20,12 +20,14 @@ type Record struct {
 	Value []byte
 }
 
-// ProducerChange is the label of the record that leads a producer to the new owner of its transactional id. Unlike other private
-// records, it does not make kcoord the owner, and it stays when kcoord gives the id back to the broker.
+// ProducerChange is the label of the record with which kcoord switches a producer to a new producer id after its transactional id
+// has changed its owner. Unlike other private records, this one does not make kcoord the owner. It stays when kcoord gives the
+// transactional id back to the broker.
 const ProducerChange = "txn.handover"
 
-// Guard is the label of the record that keeps the member check on for a group of the broker. The record is a membercheck.Record.
-// Guard has the same value as ProducerChange, because a record with any other label would make kcoord the group's owner.
+// Guard is the label of the record that makes kcoord keep checking the transactional commits of a group that the broker owns. The
+// record is a membercheck.Record. Guard has the same value as ProducerChange, because a record with any other label would make
+// kcoord the group's owner.
 const Guard = ProducerChange
 
 // Key returns the key of a private record of a group or transactional id.

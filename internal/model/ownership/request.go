@@ -7,7 +7,8 @@ import (
 )
 
 // Request is a request for State.Handle. It is handled even if its group or transactional id is in quarantine because of an
-// unreadable record. Only a Question waits for a change of the owner, or for the broker.
+// unreadable record. A Question is the only request that may have to wait, either for a change of the owner to finish or for the
+// broker.
 type Request interface {
 	Entity() (id string, one bool)
 	isOwnership()
@@ -34,23 +35,24 @@ type Status struct {
 	Records    map[string][]byte // the private records, by label
 }
 
-// Write writes private records in one step. The response is a bool that says whether they were written. They are written only if
-// kcoord has the group or transactional id, or a Move of it is logged. So a late write cannot take it back from the broker.
+// Write writes kcoord's private records about a group or transactional id, in one step. The records are written only if kcoord
+// has that group or id, or if a Move of it is in the log. Otherwise a late Write could make kcoord the owner again after the
+// broker has taken over. The response is a bool that says whether the records were written.
 type Write struct {
 	entity.Name
 	Records []Record
 }
 
-// Log logs a phase of a Move. Only the driver of moves may send it, because the driver must then wake the waiting requests. The
-// response is nil or an error.
+// Log writes a phase of a Move to the shard's log. Only the code that runs moves may send this request, because that code must
+// then wake the requests that wait for the move. The response is nil or an error.
 type Log struct {
 	entity.Name
 	Move    Move
 	IsFirst bool
 }
 
-// Ask is a Question together with a fresh Stamp, which is used if the question claims the group or transactional id for the
-// broker.
+// Ask is a Question together with a new Stamp. The state machine uses that Stamp if the Question makes the broker the owner of
+// the group or transactional id.
 type Ask struct {
 	Question
 	Fresh Stamp

@@ -17,13 +17,18 @@ const (
 	// newFor is how long kcoord trusts the broker's answer that a group or transactional id does not exist there. It is short,
 	// because a client that bypasses kcoord can create the group or id there at any time.
 	newFor = time.Second
-	// idleAfter is the time without a request after which kcoord asks the broker again whether it still has a group or
-	// transactional id. It also replaces newFor if kcoord's account may not describe the group or id, because the client may
-	// still have to get from the broker that has answered to the leader of the quorum.
+	// idleAfter is how long kcoord trusts the answer that the broker has a group or transactional id, if no request for it
+	// arrives. After that, kcoord asks the broker again.
+	//
+	// idleAfter also applies instead of newFor if kcoord's account may not describe the group or id. kcoord then asks on a
+	// client's own connection, and that client may need time to reach the leader of the quorum afterwards.
 	idleAfter = 15 * time.Second
-	// handledWithin is the time that a handler may take between its Question and its request. If kcoord's account may not
-	// describe a group or transactional id, the broker's answer stays valid that much longer for the request. That is needed
-	// because only a Question can make kcoord repeat the look-up on the client's connection.
+	// handledWithin is a grace period for the requests about a new group or transactional id that kcoord's account may not
+	// describe.
+	//
+	// A handler first sends a Question about the owner, and then the client's request. The broker's answer can expire between the
+	// two. Only a Question can renew the answer, because kcoord has to ask on the client's own connection. So Admit still accepts
+	// the answer for this long after it has expired.
 	handledWithin = 5 * time.Second
 
 	// maxAskerBytes limits the memory in which a State lists the members whose requests kcoord has forwarded to the broker. It is
@@ -125,7 +130,7 @@ func (s *State) hasRecords() bool {
 	return s.records != nil && (s.records.next != nil || s.records.label != ProducerChange)
 }
 
-// IsGuarded reports whether the member check applies to a group that kcoord does not have.
+// IsGuarded reports whether kcoord checks the transactional commits of a group although it does not store that group. See Guard.
 func (s *State) IsGuarded(has bool) bool {
 	return !has && s.move == nil && !s.hasRecords() && s.Record(Guard) != nil
 }

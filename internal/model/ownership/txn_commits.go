@@ -11,13 +11,13 @@ import (
 // TxnCommits describes the transactional commits to a group that have passed through kcoord, and that the broker has accepted.
 type TxnCommits struct {
 	WithMember time.Time // of the latest commit that named a member; zero: none
-	// WithoutMember is the time of the latest commit that named no member; zero: none. A commit stops counting when its
-	// transactional id names a member.
+	// WithoutMember is the time of the latest commit that named no member, or zero. Such a commit is forgotten once a later
+	// commit of the same transactional id names a member.
 	WithoutMember                   time.Time
 	TransactionalID, ClientID, Host string // of that commit
 }
 
-// maxTxnCommits limits each list of passedCommits. The oldest entry makes room.
+// maxTxnCommits limits the length of each list in passedCommits. A full list drops its oldest entry.
 const maxTxnCommits = 64
 
 // passedCommits tracks the transactional commits of a group that kcoord forwards to the broker. Followers report their forwarded
@@ -75,7 +75,8 @@ func appendCommit(list []passedCommit, commit passedCommit) []passedCommit {
 	return append(list, commit)
 }
 
-// TxnCommits is zero unless the broker has the group.
+// TxnCommits summarizes the group's transactional commits that kcoord has forwarded to the broker. The result is zero unless the
+// broker owns the group.
 func (s *State) TxnCommits() (seen TxnCommits) {
 	if s.outside == nil || s.outside.commits == nil {
 		return seen

@@ -22,7 +22,8 @@ func NewRefusable(l net.Listener) *Refusable {
 	return s
 }
 
-// NewRefusing returns a listener that leaves its port to other processes until Refuse(false).
+// NewRefusing returns a listener that does not bind its port until Refuse(false) is called. Other processes can use the port
+// meanwhile.
 func NewRefusing(addr net.Addr) *Refusable {
 	s := &Refusable{addr: addr}
 	s.changed.L = &s.mu

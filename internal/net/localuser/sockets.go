@@ -69,7 +69,8 @@ type table struct {
 //nolint:staticcheck // these tables are for processes without netlink
 var tables = []*table{{read: procfs.FS.NetTCP}, {read: procfs.FS.NetTCP6}}
 
-// currentOwners returns the result of a search that has begun after the call.
+// currentOwners returns the user that owns each local socket. The result comes from a search that began after this call did, so
+// it is never stale.
 func (t *table) currentOwners() map[socket]int {
 	asked := time.Now()
 	t.mu.Lock()
@@ -81,8 +82,8 @@ func (t *table) currentOwners() map[socket]int {
 	return t.owners
 }
 
-// search returns the users of the connections within this machine. It leaves out the sockets that no process holds. They
-// have no inode, and can show the user 0.
+// search returns the user that owns each socket whose two ends are on this machine. It leaves out sockets that no process holds.
+// Such a socket has no inode, and the kernel may list it under the user 0.
 func (t *table) search() map[socket]int {
 	proc, err := procfs.NewDefaultFS()
 	if err != nil {

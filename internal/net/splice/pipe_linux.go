@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pipeSize is the most that Linux allows by default.
+// pipeSize is the largest pipe capacity that Linux allows by default, in bytes.
 const pipeSize = 1 << 20
 
 func openPipe() *Pipe {

@@ -47,7 +47,8 @@ func take() (p *Pipe) {
 	return p
 }
 
-// release closes a pipe that still holds bytes, because they must not reach another connection.
+// release returns a pipe to the pool. It closes the pipe instead if there are too many pipes, or if the pipe still holds bytes,
+// which must not reach another connection.
 func (p *Pipe) release() {
 	pool.Lock()
 	defer pool.Unlock()

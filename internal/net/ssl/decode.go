@@ -156,7 +156,8 @@ func (s Settings) loadJKS(data, password, setting string) (keystore.KeyStore, er
 	case password != "":
 		return store, s.errorf("the password is wrong: check $%s", setting)
 	}
-	// The library always checks the checksum, which it has just read. So give it the one for an empty password.
+	// Without a password, the checksum must be ignored, but the library always verifies it. So replace the stored checksum, which
+	// the library has just read, by the one for an empty password.
 	const salt = "Mighty Aphrodite" // part of the format
 	entries := data[:len(data)-unread.Len()-sha1.Size]
 	sum := sha1.Sum([]byte(salt + entries))

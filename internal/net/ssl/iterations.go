@@ -52,7 +52,8 @@ func isCertificateBag(value asn1.RawValue) bool {
 	return err == nil && id.Equal(certificateBag)
 }
 
-// checkNumbers checks the integers after a salt. The first counts the iterations. Only scrypt has three.
+// checkNumbers limits the cost of deriving a key from a password. der has the integers that follow the salt. The first one is the
+// number of iterations. Only scrypt has three cost parameters: N, r and p.
 func checkNumbers(der []byte) error {
 	var n [3]int64
 	for i := range n {

@@ -11,8 +11,8 @@ import (
 const (
 	// maxPlainText is the most that one record carries.
 	maxPlainText = 16 << 10
-	// maxUrgentBytes exceeds the size of a TLS alert or key update, but not that of the records into which crypto/tls splits a
-	// long write.
+	// maxUrgentBytes tells the TLS records that must not be delayed by their size. Alerts and key updates are smaller than this.
+	// The records into which crypto/tls splits a long write are larger.
 	maxUrgentBytes = 512
 )
 

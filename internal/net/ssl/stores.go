@@ -191,7 +191,7 @@ func (s *Stores) ClientConfig(addr string) *tls.Config {
 		cfg.ServerName = host
 	}
 	if c.settings.SkipEndpointIdentification {
-		// Go checks the chain and the name together, or not at all.
+		// Go cannot check the certificate chain without the host name. So turn off both checks, and verify the chain below.
 		cfg.InsecureSkipVerify = true
 		cfg.VerifyConnection = func(state tls.ConnectionState) error {
 			if err := VerifyChain(state.PeerCertificates, cfg.RootCAs); err != nil {

@@ -23,9 +23,9 @@ type Limit struct {
 	lastLeft        time.Time // when a served connection last gave up its place by itself
 }
 
-// NewLimit returns a Limit. While other connections wait for a place, a served connection can be evicted once patience has passed
-// since it arrived. But as long as other connections keep finishing, it may use its place for at least half of patience.
-// Otherwise honest clients in a long queue would evict each other.
+// NewLimit returns a Limit that serves a fixed number of connections at once. If other connections are waiting, a served
+// connection can be evicted once the time patience has passed since it arrived. But while other connections keep finishing, each
+// one is served for at least half of that time. Otherwise honest clients in a long queue would evict each other.
 func NewLimit(places int, patience time.Duration) *Limit {
 	return &Limit{places: places, patience: patience}
 }
@@ -100,7 +100,7 @@ func (l *Limit) advance() {
 	}
 }
 
-// evictOne evicts the oldest connection of the host that has the most places.
+// evictOne evicts the oldest connection of the host that has the most connections being served.
 func (l *Limit) evictOne() {
 	places, most := map[string]int{}, 0
 	for _, p := range l.served {

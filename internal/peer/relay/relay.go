@@ -33,7 +33,7 @@ import (
 
 // Layout tells a sidecar about the other brokers.
 type Layout interface {
-	// HasDataBrokers reports whether some brokers have no sidecar. Followers relay only then.
+	// HasDataBrokers reports whether some brokers have no sidecar. Followers relay requests to the leader only in that case.
 	HasDataBrokers() bool
 	// HasSidecar reports whether clients reach kcoord at a broker's address.
 	HasSidecar(broker int32) bool
@@ -52,11 +52,12 @@ type Request struct {
 	Broker     int32  // the broker behind the follower
 	Frame      []byte // with its length prefix
 
-	// KeepsEpoch is always true. Without it, a leader of release 0.7.0 would end producers during an upgrade.
+	// KeepsEpoch is always true. It exists for a leader that still runs release 0.7.0 during an upgrade, which would otherwise
+	// stop producers by ending their epochs.
 	KeepsEpoch bool
 
-	// KafkaJSSigns is 0 if the guards against late requests apply to the client. It keeps its name, because gob drops a renamed
-	// field. Use IsGuarded and SetUnguarded.
+	// KafkaJSSigns is 0 if the guards against late requests apply to the client. The field must keep this name, because gob drops
+	// a renamed field. Access it through IsGuarded and SetUnguarded.
 	KafkaJSSigns int
 }
 

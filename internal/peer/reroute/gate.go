@@ -115,8 +115,8 @@ func (g *Gate) awaitChange(stop <-chan struct{}) bool {
 	return true
 }
 
-// refuses reports whether to refuse a request after the broker was rerouted to another gateway. It accepts a client that still
-// connects here after refreshTime, because a gateway that is cut off from the quorum may have sent the client to this port.
+// refuses reports whether to refuse a request after the broker was rerouted to another gateway. A client that still connects here
+// after refreshTime is accepted, because a gateway that is cut off from the quorum may have sent that client to this port.
 // REQUIRES mu.
 func (g *Gate) refuses(conn uint64) bool {
 	if conn <= g.newestAtMove {
@@ -125,7 +125,7 @@ func (g *Gate) refuses(conn uint64) bool {
 	return time.Now().Before(g.refusesUntil)
 }
 
-// Extend makes a request that is in flight need one more call of Leave before it ends.
+// Extend keeps a request in flight for longer: the request now needs one additional call of Leave before it ends.
 func (g *Gate) Extend() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

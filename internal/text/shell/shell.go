@@ -78,7 +78,7 @@ func QuoteIfNeeded(word string) string {
 	return Quote(word)
 }
 
-// Quote returns a word in quotes, for a part of another program's command.
+// Quote quotes a word for the shell. Use it in commands that run a program other than kcoord.
 func Quote(word string) string {
 	var b strings.Builder
 	for word != "" {

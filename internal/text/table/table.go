@@ -23,7 +23,8 @@ type Table struct {
 	numbers map[int]bool
 }
 
-// row has its cells in one string, which takes half the memory of a slice. Plain escapes the separator.
+// row stores its cells in one string, joined by a separator. That takes half the memory of a slice. A cell cannot contain the
+// separator, because Plain escapes it.
 type row string
 
 const separator = "\x00"
@@ -82,7 +83,8 @@ func Plain(s string) string {
 // Len returns the number of rows.
 func (t *Table) Len() int { return len(t.rows) }
 
-// Print writes the table. Lines are wider than the terminal only if different cells would otherwise look the same.
+// Print writes the table. It shortens cells to fit the terminal. A line stays too wide only if shortening would make different
+// cells look the same.
 func (t *Table) Print(w io.Writer, s Style) error {
 	shorten := t.fit(s.Width)
 	b := bufio.NewWriterSize(w, min(128*(1+len(t.rows)), 64<<10)) // a command may print thousands of small tables

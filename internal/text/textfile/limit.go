@@ -19,7 +19,7 @@ type Limit struct {
 
 // The limits of the files that kcoord reads whole.
 var (
-	// Settings leaves room for several copies of all public certificate authorities.
+	// Settings is the limit for settings files. It leaves room for several copies of the certificates of all public authorities.
 	Settings = Limit{Bytes: 4 << 20, Lines: 200_000}
 	// Keys is for key stores, trust stores, keytabs and ticket caches.
 	Keys = Limit{Bytes: 16 << 20}
@@ -38,8 +38,9 @@ func Exceeded(format string, args ...any) error { return LimitError(fmt.Sprintf(
 // pipes has the latest content of each pipe, by its path.
 var pipes sync.Map
 
-// ReadFile is like os.ReadFile, but it fails as soon as the file exceeds the limit. For a drained pipe such as <(...), it
-// returns the earlier content. Otherwise a reload would drop all settings from the pipe.
+// ReadFile is like os.ReadFile, but it fails as soon as the file exceeds the limit. A pipe such as <(...) can be read only once,
+// so if a second read finds it empty, ReadFile returns the content of the first read. Otherwise a reload would drop all settings
+// from the pipe.
 func (l Limit) ReadFile(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {

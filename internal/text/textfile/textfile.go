@@ -14,10 +14,11 @@ import (
 // BOM is the byte order mark, with which Windows begins text files.
 const BOM = "\ufeff"
 
-// Invalid replaces bytes that are not UTF-8. A comment may contain it, but a value with it is not what its author wrote.
+// Invalid is the character that replaces bytes that are not valid UTF-8. It is harmless in a file's comments. But a value that
+// contains it differs from what its author wrote.
 const Invalid = "\ufffd"
 
-// Read returns the decoded content of a file that is within the limit Settings.
+// Read returns the decoded content of a file. It fails if the file exceeds the size limit for settings (see Settings).
 func Read(file string) (string, error) {
 	raw, err := Settings.ReadFile(file)
 	if err != nil {

@@ -53,9 +53,9 @@ func (c *Scheduler) Postpone() {
 	time.AfterFunc(Pause, func() { set(false); c.grant() })
 }
 
-// UntilPostponed returns a context that is canceled with the given cause when compactions are postponed. Without it, a manual
-// compaction could wait indefinitely: pebble prefers its own compactions, and repeats them until they fit on the disk. Use only
-// one such context at a time.
+// UntilPostponed returns a context for a manual compaction. It is canceled with the given cause when Postpone is called. Without
+// this context, a manual compaction could wait indefinitely on a full disk: pebble prefers its automatic compactions, and repeats
+// them until they succeed. Use only one such context at a time.
 func (c *Scheduler) UntilPostponed(parent context.Context, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	c.mu.Lock()

@@ -18,10 +18,12 @@ const (
 	endChecksumAt, endSize = 16, 20
 )
 
-// syncedEnd says that a WAL had valid chunks up to a length, and that they were on the disk. The zero value says nothing.
+// syncedEnd records how much of a WAL is known to be valid and synced to disk: the WAL's number, and a length in bytes. The zero
+// value means that nothing is known.
 type syncedEnd struct{ wal, length uint64 }
 
-// endWriter stores the synced end of one WAL. It never syncs, and ignores failures, because an earlier end stays true.
+// endWriter records in a file how far one WAL was synced. It never syncs that file, and ignores failed writes, because an older,
+// shorter length is still true.
 type endWriter struct {
 	fs   vfs.FS
 	path string

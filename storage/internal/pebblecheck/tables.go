@@ -22,7 +22,8 @@ func (d *Database) checkTablesAndOptions() error {
 	return db.Close()
 }
 
-// trialFS hides the WALs, because their replay is slow. It also creates no lock file.
+// trialFS is the file system for a read-only test opening of the database. It hides the WALs, because their replay is slow. It
+// also creates no lock file.
 type trialFS struct{ vfs.FS }
 
 func (fs trialFS) List(dir string) ([]string, error) {

@@ -96,8 +96,10 @@ func (f *recordFile) mayBeTorn() bool {
 			previous = c.syncOffset
 			distinct++
 		}
-		// Sync offsets that WrapWAL has not corrected are too low, but each change of the value proves a sync. The first of these
-		// syncs may have begun before the bad chunk was written. The second began afterwards, so it has covered the bad chunk.
+		// The bad chunk is damaged, and not merely torn, if a later chunk proves that it was synced. A sync offset beyond the bad
+		// chunk proves that. But sync offsets are too low unless WrapWAL has corrected them. So also count how often the value
+		// changes, because each change shows a sync. The first sync may have begun before the bad chunk was written. The second
+		// began afterwards, so it has covered the bad chunk.
 		if c.syncOffset > uint64(f.end) || distinct > 2 {
 			return false
 		}
@@ -105,7 +107,8 @@ func (f *recordFile) mayBeTorn() bool {
 	return true
 }
 
-// hasUnwrittenSector reports whether a sector has only zeros from the bad chunk on. It looks up to the given offset.
+// hasUnwrittenSector reports whether a disk sector between the bad chunk and the offset to contains only zeros. In the first
+// sector, only the bytes from the bad chunk on count.
 func (f *recordFile) hasUnwrittenSector(to int) bool {
 	for at := f.end; at < to; {
 		end := min(at-at%sectorSize+sectorSize, len(f.data))

@@ -13,11 +13,12 @@ import (
 type Options struct {
 	// MaxBytes is the size of the queue at which further changes wait.
 	MaxBytes int64
-	// IsNeeded is asked while the queue is empty. If it returns false, the queue ends for good.
+	// IsNeeded reports whether changes must still be queued. It is called when the queue is empty. Once it has returned false,
+	// all later changes go straight to the disk.
 	IsNeeded func() bool
 	// Failed gets the error of a queued change, before pebble can see it.
 	Failed func(error)
-	// Direct is the category of new files that bypass the queue, because their writer handles a full disk.
+	// Direct is the write category whose new files bypass the queue. The code that writes such files handles a full disk itself.
 	Direct vfs.DiskWriteCategory
 }
 
@@ -28,7 +29,7 @@ type FS struct {
 	tables sync.Map // *table by name, until it is on the disk
 }
 
-// Wrap returns an FS for a file system whose writes wait for space.
+// Wrap returns an FS that queues the changes to base. The writes of base must wait, and not fail, while the disk is full.
 func Wrap(base vfs.FS, o Options) *FS {
 	fs := &FS{FS: base, queue: queue{o: o}}
 	fs.queue.progress.L = &fs.queue.mu
@@ -46,7 +47,7 @@ func (fs *FS) Wait() error {
 	return fs.queue.wait()
 }
 
-// End is like Wait, and ends the queue.
+// End waits for the queued changes, like Wait. Afterwards, all changes go straight to the disk.
 func (fs *FS) End() error {
 	if fs.HasEnded() {
 		return nil
@@ -99,7 +100,8 @@ func (fs *FS) Rename(oldName, newName string) error {
 	return fs.queue.do(0, func() error { return fs.FS.Rename(oldName, newName) })
 }
 
-// Remove implements vfs.FS. A queued removal may fail, because pebble removes only obsolete files.
+// Remove implements vfs.FS. It ignores the error of a queued removal. That is harmless, because pebble removes only obsolete
+// files.
 func (fs *FS) Remove(name string) error {
 	if fs.HasEnded() {
 		return fs.FS.Remove(name)

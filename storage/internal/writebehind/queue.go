@@ -24,7 +24,7 @@ type queue struct {
 	err         error
 }
 
-// do queues a change, or runs it if the queue has ended.
+// do queues a change to the file system. Once the queue is no longer in use (hasEnded), do runs the change directly.
 func (q *queue) do(size int, run func() error) error {
 	const overhead = 128
 	isQueued, err := q.add(change{int64(size) + overhead, run})
@@ -56,7 +56,8 @@ func (q *queue) add(c change) (isQueued bool, err error) {
 	return true, nil
 }
 
-// drain keeps a failed change in the queue, so that the queue never ends after a failure.
+// drain runs the queued changes in order, until one fails. The failed change stays in the queue. So hasEnded is never set after a
+// failure, and later changes cannot bypass the queue.
 func (q *queue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -41,8 +41,8 @@ func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) er
 	}
 	confirmed := map[txn.ProducerID]coordinator.InDoubt{}
 	for _, h := range found {
-		// Skip the producers that the broker coordinates. One may still run, and the markers that end a transaction in doubt
-		// would fence it forever.
+		// Skip the producers that the broker coordinates, because they may still be running. If an operator ended such a
+		// producer's transaction as one in doubt, the markers would fence the producer forever.
 		p := txn.Producer{ID: txn.ProducerID(h.ProducerID), Epoch: txn.Epoch(h.ProducerEpoch)}
 		if suspect, is := search.Suspects[p.ID]; is && !h.IsAtBroker {
 			topics := confirmed[p.ID].Topics.With(txn.Topics{{Name: txn.NameInTxn(h.Topic), Partitions: []int32{h.Partition}}})

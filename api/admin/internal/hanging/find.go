@@ -31,8 +31,8 @@ type Finder struct {
 type Txn struct {
 	kadm.DescribedProducer
 	TransactionalID string // empty if kcoord does not know the producer
-	// MayBeCommit is true if kcoord's log, as restored, had a committed transaction for this partition. The open records belong
-	// to that transaction or to a later one.
+	// MayBeCommit is true if kcoord's log was restored, and had a committed transaction for this partition. The partition's open
+	// records belong either to that transaction or to a later one.
 	MayBeCommit bool
 	// IsAtBroker is true if one of the broker's transactional ids has the producer id.
 	IsAtBroker bool
@@ -115,8 +115,8 @@ func (f *Finder) checkTopics(ctx context.Context, wanted inspect.Selection) erro
 	return nil
 }
 
-// removeKnown deletes from the map open all transactions that kcoord knows. It also returns the transactional ids of
-// the producers, by producer id.
+// removeKnown removes the transactions that kcoord knows from the map open. It also returns a map from producer id to
+// transactional id.
 func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) (map[int64]string, error) {
 	var producers []int64
 	for o := range open {
@@ -157,8 +157,8 @@ func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kad
 	return ids, nil
 }
 
-// removeDue deletes from the map open the transactions whose markers kcoord is about to write, because their missing partitions
-// have returned. It returns the value of Txn.MayBeCommit for the other transactions.
+// removeDue removes a transaction from the map open if kcoord is about to write its marker. That happens when a missing partition
+// has returned. The result has the value of Txn.MayBeCommit for each remaining transaction.
 func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) map[topicinfo.OpenTxn]bool {
 	node := f.Inspector.Node()
 	if node == nil {
@@ -175,9 +175,9 @@ func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) ma
 	return commits
 }
 
-// removeBrokers deletes from the map open the transactions that the broker's coordinator will end. It does so even if kcoord owns
-// the transactional id, because a producer that bypasses kcoord can commit at the broker. It returns the producer ids that the
-// broker's coordinator knows.
+// removeBrokers removes a transaction from the map open if the broker's own coordinator will end it. This applies even if kcoord
+// owns the transactional id, because a producer that bypasses kcoord can commit at the broker. The result has the producer ids
+// that the broker's coordinator knows.
 func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) (map[int64]bool, error) {
 	described, err := f.Broker.DescribeTxns(ctx)
 	if err != nil {
@@ -195,9 +195,9 @@ func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]k
 	return producers, nil
 }
 
-// removeHidden deletes from the map open the transactions that the broker's coordinator has, but does not list. If it
-// cannot tell, it deletes all transactions of unknown producers, and says why.
-// The argument ids has the producers of kcoord's own ids.
+// removeHidden removes from the map open the transactions that the broker coordinates but does not list for kcoord. If
+// removeHidden cannot identify them, it removes all transactions of unknown producers, and returns the reason. The argument ids
+// maps the producer ids that kcoord knows to their transactional ids.
 func (f *Finder) removeHidden(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer, ids map[int64]string) (undecided []string) {
 	isForeign := func(o topicinfo.OpenTxn) bool { return ids[o.Producer] == "" }
 	if f.Inspector.Node().Cluster() == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(open)), isForeign) {

@@ -20,10 +20,10 @@ import (
 
 const (
 	txnLogReaders = 4
-	// txnLogTimeout is shorter than the time that commands wait.
+	// txnLogTimeout limits one read of __transaction_state. It is shorter than the timeout of kcoord's commands.
 	txnLogTimeout = 15 * time.Second
-	// txnLogMaxAge is how long a read may continue from the previous one, before the topic is read from its start again.
-	// Compaction can remove the record that ends a transaction.
+	// txnLogMaxAge is how long reads may continue where the previous one stopped. After that, the topic is read from its start
+	// again, because compaction may have removed a record that ends a transaction before it was read.
 	txnLogMaxAge = time.Hour
 )
 

@@ -49,7 +49,8 @@ func (c Conn) NewStream(ctx context.Context, _ *grpc.StreamDesc, method string, 
 	return clientSide{&call{ctx: ctx, handler: handler, responses: make(chan []byte)}}, nil
 }
 
-// call is a call in flight. Messages are encoded, because a follower returns the leader's response in another type.
+// call is a call in flight. It passes messages as encoded bytes, because a handler on a follower returns the leader's response in
+// a different Go type than the caller expects.
 type call struct {
 	ctx       context.Context
 	handler   func(grpc.ServerStream) error

@@ -24,7 +24,8 @@ import (
 // transaction's start.
 const bypassShownFor = 10 * time.Minute
 
-// BypassedAmong is like FindBypasses, but cheaper for many ids. After an error, some may be missing.
+// BypassedAmong is like FindBypasses, but cheaper for many transactional ids. If it returns an error, the result may be
+// incomplete.
 func (in *Inspector) BypassedAmong(ctx context.Context, own []ListedTxn) (map[string]string, error) {
 	b := in.Brokers()
 	if b == nil || len(own) == 0 {

@@ -39,7 +39,8 @@ func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers,
 	return fmt.Errorf("kcoord's account may not describe some groups, such as %q: give it the right Describe on all groups", id)
 }
 
-// CheckNoHiddenOffsets marks a group as failed if an ACL hides all its offsets. The watcher still sees them in the log.
+// CheckNoHiddenOffsets marks a group as failed if an ACL hides all its offsets from kcoord's account. It can tell, because the
+// watcher still sees these offsets in __consumer_offsets.
 func (in *Inspector) CheckNoHiddenOffsets(ctx context.Context, g *Group) {
 	b := in.Brokers()
 	if b == nil || !g.IsAtBroker || g.Code != 0 || len(g.Offsets) > 0 || !IsWatching(in.Node()) {
@@ -65,12 +66,14 @@ func CheckNoHiddenTopics(ctx context.Context, b cluster.Brokers, id string) erro
 	return cluster.CheckNoneHidden(ctx, cluster.CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, cluster.IgnorePending)
 }
 
-// ErrHiddenTxns contains Kafka's name for the error, because kcoord txns take looks for that name.
+// ErrHiddenTxns means that kcoord's account may not describe all transactional ids. Its text must contain the name of Kafka's
+// error code, because the command kcoord txns take searches for it.
 var ErrHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional ids (%s): give it the right Describe on all transactional ids",
 	kerr.TransactionalIDAuthorizationFailed.Message)
 
-// CheckNoHiddenTxns returns ErrHiddenTxns unless the account may describe an id that has no ACLs of its own. The broker
-// leaves hidden ids out of its lists without an error.
+// CheckNoHiddenTxns tests whether kcoord's account may describe a transactional id that has no ACLs of its own. If not, it
+// returns ErrHiddenTxns. The test is needed because the broker silently omits from its lists the ids that the account may not
+// describe.
 func CheckNoHiddenTxns(ctx context.Context, b cluster.Brokers) error {
 	// Ask any broker, because each one checks the right. FindCoordinator would create __transaction_state.
 	id := rand.Text() + "-kcoord-check"

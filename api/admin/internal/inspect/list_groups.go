@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Listed is a group of either owner in a list.
+// Listed is an entry in a list of groups. The group may belong to kcoord or to the broker.
 type Listed struct {
 	group.Listed
 	IsAtBroker bool
@@ -85,8 +85,9 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
-	// Use the watcher only for the lag. A list without the lag serves to move groups, and needs the exact owners. The watcher may
-	// not know yet that kcoord has taken over and deleted a group.
+	// Use the watcher's data only if the list is for the lag. Other lists serve to move groups between kcoord and the broker, so
+	// they need the exact owners. The watcher may be out of date: it may not know yet that kcoord has taken over a group and
+	// deleted it.
 	if isForLag && IsWatching(n) && n.Watcher().Status().Problem == nil {
 		all = list.addWatched(n, all)
 	}

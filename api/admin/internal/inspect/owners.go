@@ -18,8 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// AtBrokerError means that the broker coordinates a group or transactional id. It has the code NOT_FOUND, like the error of older
-// kcoord releases.
+// AtBrokerError means that the broker, and not kcoord, coordinates a group or transactional id. Its gRPC code is NOT_FOUND, which
+// older kcoord releases also return in this case.
 type AtBrokerError struct {
 	ID         string
 	IsTxn      bool
@@ -100,11 +100,12 @@ func (in *Inspector) Moving(kind entity.Kind) map[string]string {
 	return targets
 }
 
-// keepBrokers filters a list of groups or transactional ids from the broker. It keeps those that match the pattern and that
-// kcoord does not own. The broker also lists the copies of kcoord's groups, and the transactional ids that kcoord has taken over.
+// keepBrokers filters the broker's list of groups or transactional ids. It keeps the entries that match the pattern and that
+// kcoord does not own. The filter is needed because the broker also lists the copies of kcoord's groups, and the transactional
+// ids that kcoord has taken over.
 //
-// The function isOwn recognizes some of kcoord's ids without a look-up. The result otherOwn lists the other ids that turn out to
-// be kcoord's, such as deleted groups whose copy remains at the broker.
+// The function isOwn recognizes some of kcoord's ids cheaply. For the remaining ids, keepBrokers looks up the owner. The result
+// otherOwn lists those that turn out to be kcoord's, such as deleted groups whose copy remains at the broker.
 func keepBrokers[T any](ctx context.Context, in *Inspector, kind entity.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
 	const perCall = 2000 // each call has a time limit
 	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })
@@ -129,7 +130,7 @@ func keepBrokers[T any](ctx context.Context, in *Inspector, kind entity.Kind, li
 	return kept, otherOwn, err
 }
 
-// AwaitMirror copies a changed group to the broker.
+// AwaitMirror copies a group's changed offsets to the broker, and waits for the result.
 func (in *Inspector) AwaitMirror(ctx context.Context, id string) error {
 	return in.Node().AwaitMirror(ctx, id)
 }

@@ -14,7 +14,7 @@ func IsWatching(n *coordinator.Node) bool {
 	return n != nil && n.Watcher() != nil && n.CheckOwners() == nil
 }
 
-// SyncPatience is how long a question about lag waits for the watcher to catch up.
+// SyncPatience is how long a request for lag waits until the watcher has read the broker's latest changes.
 const SyncPatience = 300 * time.Millisecond
 
 // SyncWatcher waits until the history has the broker's latest changes of a group. It does nothing for kcoord's groups. n may be nil.
@@ -27,8 +27,8 @@ func SyncWatcher(ctx context.Context, n *coordinator.Node, id string, patience t
 	return n.Watcher().Sync(ctx, id)
 }
 
-// VerifyWatcher is like SyncWatcher, and also compares some groups of the broker with their coordinators. A plan needs that.
-// The node must be watching.
+// VerifyWatcher waits for the watcher, like SyncWatcher. It also checks the watcher's copies of some groups against their
+// coordinators at the brokers. Call it before planning a change of their offsets. The node must be watching the broker's groups.
 func VerifyWatcher(ctx context.Context, n *coordinator.Node, patience time.Duration, ids ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience+time.Second) // the time to confirm a difference
 	defer cancel()
@@ -66,7 +66,8 @@ func GroupWarnings(ctx context.Context, n *coordinator.Node, id string) []string
 	return nil
 }
 
-// SampledWarning returns a warning if the watcher polls.
+// SampledWarning returns a warning if the watcher polls the broker's groups instead of reading their log. The history then lacks
+// the changes between two polls.
 func SampledWarning(n *coordinator.Node) []string {
 	if reason := n.Watcher().Status().Sampled; reason != nil {
 		return []string{"the history of the broker's groups is sampled, so it lacks changes between two polls: " + reason.Error()}

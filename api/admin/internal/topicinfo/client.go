@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// Timeout is how long an operator's question waits for a broker.
+// Timeout is how long a call of the admin API waits for a broker.
 const Timeout = 5 * time.Second
 
 // Client is safe for concurrent use.
@@ -77,8 +77,8 @@ func (c *Client) refreshTopics(ctx context.Context, names []string) (kadm.TopicD
 	return c.Topics(ctx, names)
 }
 
-// Metadata returns the first response that any broker gives. It repeats the request while it waits, and the client sends each
-// repetition to its next broker.
+// Metadata returns the first response that any broker gives. While no response arrives, it sends the request again at intervals,
+// and franz-go picks the next broker each time.
 func (c *Client) Metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

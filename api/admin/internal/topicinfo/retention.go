@@ -29,7 +29,8 @@ func (c *Client) OffsetRetention(ctx context.Context) lag.Setting {
 	return retentionOf(known.OffsetsRetention(), known.Err)
 }
 
-// retentionOf uses the last known time while a broker does not answer.
+// retentionOf converts the result of reading a retention time into a lag.Setting. If the read has failed for another reason than
+// a missing right, retentionOf falls back to the last known retention time.
 func retentionOf(lastKnown time.Duration, err error) lag.Setting {
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):

@@ -96,8 +96,8 @@ func (c *Client) DescribeTxns(ctx context.Context, ids ...string) (kadm.Describe
 	return described, Explain(err)
 }
 
-// maxDescribeTries allows for the idle connections that a rolling restart has closed. Each try can fail at one of them,
-// because franz-go does not repeat the lookup of the coordinator for this request.
+// maxDescribeTries limits the attempts to describe transactions. After a rolling restart, several idle connections are dead, and
+// each attempt can fail on one of them. franz-go does not retry by itself if the coordinator lookup for this request fails.
 const maxDescribeTries = 6
 
 // hasLostLookup reports whether a connection has failed before a coordinator was found. franz-go itself repeats a request

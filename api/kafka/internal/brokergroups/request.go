@@ -118,7 +118,8 @@ func (r request) mayBecomeCoordinator() bool {
 	return found.ErrorCode == kerr.CoordinatorNotAvailable.Code || found.ErrorCode == 0 && r.k.Conn.ReachesBroker(found.NodeID)
 }
 
-// askAboutOwnName handles a request that cannot create a group, if the group id is new or belongs to kcoord.
+// askAboutOwnName handles a request that cannot create a group, for a group id that is new or belongs to kcoord. It forwards the
+// request, and answers "not found" if the broker has no coordinator for the id.
 func (r request) askAboutOwnName() {
 	resp, err := r.forward()
 	switch {
@@ -160,9 +161,9 @@ func (r request) replaceOwnGroup() {
 	}
 }
 
-// takeBack returns a group to kcoord that kcoord gave to the broker for a join. It runs if the broker has refused that join for a
-// reason that the trial request cannot show. The group stays at the broker if another member has made it a streams group in the
-// meantime.
+// takeBack takes a group over again, after kcoord has given it to the broker for a member's join, and the broker has refused that
+// join. This happens if the trial request could not show the reason for the refusal. The group stays at the broker if another
+// member has made it a streams group in the meantime.
 func (r request) takeBack(node call.Giver) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()

@@ -17,13 +17,13 @@ type API struct {
 	Handle Handler
 	// Pipelined: the connection's next request does not wait for the response.
 	Pipelined bool
-	// SurvivesTake: if kcoord finishes taking over the group while the broker has the request, kcoord handles the request too,
-	// instead of answering NOT_COORDINATOR. Clients back off after that error, and a stable classic group sends only requests
-	// with this flag.
+	// SurvivesTake applies when kcoord finishes taking over a group while the broker is still handling the forwarded request.
+	// With this flag, kcoord then handles the request itself. Without it, kcoord answers NOT_COORDINATOR, and clients back off
+	// after that error. All requests of a stable classic group have this flag.
 	SurvivesTake bool
 	// IsForCoordinator: clients send the request to the coordinator of its group or transactional id.
 	IsForCoordinator bool
-	// IsForTxn: clients send the request to the coordinator of its transactional id, not to that of a group.
+	// IsForTxn: clients send the request to a transaction coordinator, not to a group coordinator.
 	IsForTxn bool
 	// Parks: the request may be parked. A shutdown does not wait for it.
 	Parks bool

@@ -28,7 +28,7 @@ type Call struct {
 	// Complete takes the coordinator's reply. It must be called once, from any goroutine, and does not block. It is a
 	// field, so that passing it to the coordinator allocates nothing.
 	Complete func(group.Response, error)
-	// Respond builds the response. nil: the reply is the response.
+	// Respond builds the response from the coordinator's reply. If it is nil, that reply is itself the response.
 	Respond ResponseFunc
 	// ThrottleMillis is the longest throttle time of the broker's responses to this call.
 	ThrottleMillis int32

@@ -7,9 +7,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// AddBrokersNames adds the groups or transactional ids of the port's broker to a listing, and returns an error code. The function
-// list asks the broker, which applies the client's filters and rights. The broker may also list its copies of entries that kcoord
-// owns, and these are left out.
+// AddBrokersNames appends to own the groups or transactional ids that the broker behind this port coordinates. It returns the
+// error code for the listing. The function list asks the broker, which applies the client's filters and rights. The broker may
+// also list copies of entries that kcoord owns, and AddBrokersNames skips these.
 func AddBrokersNames[T any](k *Call, kind entity.Kind, own *[]T, list func() ([]T, int16, error), name func(*T) string) int16 {
 	listed, code, err := list()
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// Only handlers may call the functions in this file. They do so before they check rights and topics, because the broker
-// checks both for its own groups and transactional ids.
+// Only handlers may call the functions in this file. A handler calls them before it checks rights and topics, because the broker
+// makes both checks itself for the groups and transactional ids that it owns.
 
 // Question asks whether kcoord or the broker owns a group or transactional id.
 type Question = ownership.Question
@@ -57,8 +57,8 @@ func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool
 // Pass calls forward if the broker owns the group or transactional id, and returns the result. It returns false if kcoord is the
 // owner. It does not complete the call.
 //
-// A request that the broker refuses has no lasting effect: kcoord does not record its member, and ends any claim of the id for
-// the broker.
+// If the broker refuses the request, it has no lasting effect at kcoord. kcoord does not record the sender as a member. And if
+// the Question has assigned the id to the broker (see Question.Claim), that assignment ends.
 func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, isPassed bool) {
 	if k.Conn.Owns(q.Name) {
 		return Part{}, false
@@ -86,7 +86,8 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 	return Part{Resp: resp}, true
 }
 
-// Recheck makes kcoord treat groups or transactional ids as new again if the broker does not have them.
+// Recheck makes kcoord ask the broker again whether it has some groups or transactional ids. kcoord treats those that the broker
+// does not have as new.
 func (k *Call) Recheck(names ...entity.Name) {
 	questions := make([]Question, len(names))
 	for i, name := range names {
@@ -95,18 +96,18 @@ func (k *Call) Recheck(names ...entity.Name) {
 	k.Conn.Owners(questions)
 }
 
-// PassAll calls forward once with the distinct groups or transactional ids that the broker owns, unless there are none. The
-// result has an entry for each id that kcoord must not handle. The entry is nil if the client may get the broker's answer, and
-// otherwise the error for that id.
+// PassAll selects the groups or transactional ids that the broker owns. If there are any, it calls forward once with them,
+// without duplicates. The result has an entry for each id that kcoord must not handle. The entry is nil if the client may get the
+// broker's answer, and otherwise the error for that id.
 //
-// PassAll checks the owners again after the broker has answered. If an id has begun to change its owner meanwhile, that change
-// may have missed the request. So the client must send the request again, unless API.SurvivesTake is set.
+// PassAll checks the owners again after the broker has answered. If an id has begun to change its owner meanwhile, the new owner
+// may lack the effect of the request. So the client must send the request again, unless API.SurvivesTake is set.
 func (k *Call) PassAll(questions []Question, forward func(names []string) error) map[string]error {
 	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })
 }
 
-// passAll is like PassAll, but forward also gets the answers of the first check of the owners, and may change the questions of
-// the second check.
+// passAll is like PassAll, which checks the owners before and after the broker's response. Here forward gets two more arguments:
+// before has the answers of the first check, and again has the questions for the second check, which forward may change.
 func (k *Call) passAll(questions []Question, forward func(names []string, again []Question, before []ownership.Answer) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question

@@ -16,8 +16,8 @@ func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
 	return wait.Reply(context.Background(), func(reply func(txn.Response, error)) { k.Conn.Transactions().Txn(req, reply) })
 }
 
-// PassProducer is like Pass, for the request of a producer. During and after a change of its transactional id's owner, kcoord may
-// answer in place of the broker. The result passage then says what to answer.
+// PassProducer is like Pass, for the request of a producer. During and after a change of the transactional id's owner, kcoord may
+// answer the request itself instead of forwarding it. In that case, passage.IsAnswered is true, and passage contains the answer.
 func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)) (p Part, passage txn.Passage, isPassed bool) {
 	p, isPassed = k.Pass(OfTxn(pass.TransactionalID), func() (kmsg.Response, error) {
 		if !k.May(access.TxnWrite, pass.TransactionalID) { // a Pass changes the state of moves

@@ -1,4 +1,5 @@
-// Package featureupdate passes UpdateFeatures to the cluster, between the steps of a features.Guard.
+// Package featureupdate forwards UpdateFeatures requests to the cluster. It calls a features.Guard before and after the cluster
+// gets each request.
 package featureupdate
 
 import (
@@ -57,8 +58,8 @@ const maxShowWait = 3 * time.Second
 
 // Handle returns the response to a request. If it fails, the cluster may have accepted the request or not.
 func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
-	// Each wait ends before the client's timeout. A client that times out sends the request again, and never shows the first
-	// answer.
+	// End every wait in this function before the client's timeout. A client that times out sends the request again, and never
+	// shows the first answer to its user.
 	timeout, began := max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second), time.Now()
 	until := func(percent time.Duration) time.Duration { return timeout/100*percent - time.Since(began) }
 
@@ -95,7 +96,7 @@ func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*
 		return failAll(result), nil
 	}
 
-	// Ignore an error, because the next leader then performs the step Follow.
+	// If this call fails, the next leader of the quorum performs the step Follow. So the error can be ignored.
 	refusal, _ := h.Guard.Do(ctx, features.Call{Step: features.Follow, Request: r, Timeout: until(85)})
 	ctx, cancel := context.WithTimeout(ctx, min(until(90), maxShowWait))
 	defer cancel()
@@ -151,9 +152,9 @@ func isRefusal(code int16) bool {
 	}, func(e *kerr.Error) bool { return e.Code == code })
 }
 
-// failAll copies the first error to the whole response, and to all features without an error. Kafka 3 reports errors only for
-// single features. A client would then assume that the other features have changed, and version 2 has no per-feature results at
-// all.
+// failAll copies the first error of a response to its top-level error, and to each feature that has no error. Kafka 3 reports
+// errors only for single features. Without the copy, a client would assume that the other features have changed. A client of
+// version 2 would see no error at all, because that version has no per-feature results.
 func failAll(resp *kmsg.UpdateFeaturesResponse) *kmsg.UpdateFeaturesResponse {
 	resp.ErrorCode, resp.ErrorMessage = errorOf(resp)
 	for i := range resp.Results {

@@ -31,10 +31,11 @@ const (
 	// awaitFor is how long the Guard expects the retry of a batch that was not written. The wait is limited because the retry may
 	// have reached the broker by another route.
 	awaitFor = time.Minute
-	// delayFor replaces awaitFor if the broker cannot be asked.
+	// delayFor is how long the Guard expects the retry of an unwritten batch if it cannot ask the broker about that batch.
+	// Otherwise awaitFor applies.
 	delayFor = 5 * time.Second
-	// trustFor is how long the Guard trusts that a partition knows a producer after it has seen a batch written. It applies only
-	// to transaction version 1, in which the partition can forget the producer while its epoch is still in use.
+	// trustFor is how long after a successful write the Guard assumes that the partition still knows the producer. The limit
+	// applies only to transaction version 1. In that version, a partition can forget a producer that still uses its epoch.
 	trustFor = 5 * time.Second
 	// generationSize limits each of the Guard's two maps of batches, and so its memory to about 12 MiB.
 	generationSize = 50_000
@@ -114,7 +115,7 @@ func (g *Guard) Check(ctx context.Context, broker int32, w Write, awaitEarlier f
 	return codes
 }
 
-// doubtful returns the partitions whose batch may overtake the first one.
+// doubtful returns the partitions in which a batch of w may arrive ahead of the producer's first batch.
 func (g *Guard) doubtful(w Write) (partitions []entity.TopicPartition) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -10,8 +10,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// askGroups completes one part of the call for each group of a batched request. A group that was passed through gets the broker's
-// result. A group on which the client lacks the right gets a denial. Any other group gets its shard's reply to ask(id).
+// askGroups completes one part of the call for each group of a batched request. If the group was forwarded to the broker, the
+// part is the broker's result from the map passed. If the client lacks the right r on the group, the part is a denial. Otherwise
+// askGroups sends ask(id) to the group's shard, and uses the reply.
 func askGroups(k *call.Call, ids []string, passed map[string]call.Part, r access.Right, ask func(id string) group.Request, respond call.ResponseFunc) {
 	denied := k.Denied(r, withoutPassed(ids, passed)...)
 	k.ExpectParts(len(ids), respond)

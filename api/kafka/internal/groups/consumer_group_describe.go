@@ -54,7 +54,8 @@ func consumerGroupDescribe(k *call.Call, req *kmsg.ConsumerGroupDescribeRequest)
 	return nil
 }
 
-// refuseOthers adds UNSUPPORTED_VERSION for the groups that were not passed through.
+// refuseOthers returns a result for each group in ids. The groups in passed keep the result of forwarding them to the broker. The
+// others get UNSUPPORTED_VERSION.
 func refuseOthers(ids []string, passed map[string]call.Part) map[string]call.Part {
 	parts := make(map[string]call.Part, len(ids))
 	for _, id := range ids {

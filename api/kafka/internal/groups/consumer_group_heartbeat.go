@@ -33,8 +33,8 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 		return nil
 	}
 	switch {
-	// While the feature group.version is off, an authorized request still goes to the coordinator. It refuses the member, and
-	// reports the group to the operator.
+	// While the feature group.version is off, an authorized request still goes to the coordinator. The coordinator refuses the
+	// member, and reports the group to the operator.
 	case k.Server.OnlyClassicGroups, !k.Server.HasConsumerGroups() && !k.May(access.GroupRead, req.Group):
 		k.Complete(nil, kerr.UnsupportedVersion)
 	case !k.May(access.GroupRead, req.Group):
@@ -58,7 +58,8 @@ func consumerGroupHeartbeat(k *call.Call, body []byte) error {
 	return nil
 }
 
-// forwardConsumerHeartbeat refuses a regular expression if the broker's version has no field for it.
+// forwardConsumerHeartbeat forwards a heartbeat to the broker. It refuses a heartbeat with a regular expression if the broker's
+// version of the request has no field for it.
 func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	req := &k.Consumer.Request
 	if regex := req.SubscribedTopicRegex; regex != nil && *regex != "" && k.BrokerVersion() < 1 {
@@ -68,8 +69,9 @@ func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	if err != nil || req.MemberEpoch <= 0 || !isOfOtherType(resp.(*kmsg.ConsumerGroupHeartbeatResponse)) {
 		return resp, err
 	}
-	// The broker's group is of another type, and that error would be fatal for the client. This can happen after a kcoord was
-	// lost: classic members of the same group may already have joined the broker's copy of the group.
+	// The broker says that the group is not a consumer group. That error would be fatal for the client, so make the member rejoin
+	// instead. This can happen after kcoord was lost, if classic members of the same group have already joined the broker's copy
+	// of the group.
 	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 

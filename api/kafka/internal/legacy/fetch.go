@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// fetchVersion is the first version in which brokers send zstd. Later ones may refer the client to a follower.
+	// fetchVersion is the version of the Fetch requests that kcoord sends to the broker. It is the first version in which brokers
+	// return zstd batches. In later versions, the broker may redirect the client to a follower.
 	fetchVersion = 10
 	// firstWithMaxBytes is the first version with a limit for the whole response. Since this version, the first message
 	// of a response may exceed the limits (KIP-74).
@@ -200,8 +201,8 @@ func (f *fetch) byPartition(resp *kmsg.FetchResponse) map[topicPartition]*kmsg.F
 	return all
 }
 
-// add converts what the broker has sent for a partition, and returns the first offset that the client does not get. It
-// fails only if there is no memory for the first messages of the response.
+// add converts the records that the broker has sent for a partition, and adds them to the response. It returns the first offset
+// that the client does not get. It fails only if the response is still empty and no memory is available for these messages.
 func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) (unread int64, err error) {
 	p.result = kmsg.FetchResponseTopicPartition{
 		Partition: p.partition, ErrorCode: oldCode(from.ErrorCode), HighWatermark: from.HighWatermark,

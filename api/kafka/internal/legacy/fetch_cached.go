@@ -149,8 +149,9 @@ func (f *fetch) confirm(p *fetchPartition, e *cacheEntry, result *kmsg.FetchResp
 	return false
 }
 
-// keep caches the complete batches in records that contain offsets at or after from. If they are only a small part of records,
-// keep drops them: fetching them again costs less than a probe and a separate response.
+// keep caches the complete batches of the argument records, starting with the batch that contains the offset from. It caches
+// nothing if these batches are only a small part of the data. Fetching them again then costs less than validating the cache entry
+// and sending a separate response.
 func (f *fetch) keep(p *fetchPartition, records []byte, from int64) {
 	if !f.usesCache() || len(records) == 0 || p.result.ErrorCode != 0 {
 		return

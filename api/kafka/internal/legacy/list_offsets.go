@@ -45,8 +45,9 @@ func (t *translation) listOffsets(old *kmsg.ListOffsetsRequest) (kmsg.Response, 
 	return resp, nil
 }
 
-// neededFor returns the timestamps that kcoord must look up to answer ListOffsets 0 for one timestamp. The end of the log comes
-// before the search for a time. Otherwise the client would skip records that arrive after an unsuccessful search.
+// neededFor returns the timestamps that kcoord must look up to answer ListOffsets version 0 for one timestamp. Their order
+// matters: the log end offset must be read before the search by time. Otherwise, if the search finds nothing, the client would
+// skip the records that arrive between the two lookups.
 func neededFor(timestamp int64) []int64 {
 	if timestamp < 0 {
 		return []int64{earliest, timestamp}

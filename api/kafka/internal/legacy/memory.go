@@ -89,7 +89,7 @@ func (p *pool) abortSlow(n int64) {
 	}
 }
 
-// reservation is the part of totalBytes that one translation holds.
+// reservation is the memory that the translation of one request or response holds. It counts against totalBytes.
 type reservation struct {
 	total  *pool
 	bytes  int64
@@ -151,7 +151,8 @@ func (r *reservation) cover(n int) error {
 	return errOutgrown
 }
 
-// counted returns how many of n bytes count against totalBytes. One translation may exceed the limit if it is alone.
+// counted returns how many of n bytes count against totalBytes. The result is at most totalBytes, so a larger translation can
+// still run when no other one holds memory.
 func counted(n int) int64 {
 	if n <= freeBytes {
 		return 0

@@ -99,7 +99,8 @@ func (t *translation) run() (kmsg.Response, error) {
 // decodedFactor estimates how many bytes of memory each byte of a response without records takes after decoding.
 const decodedFactor = 8
 
-// ask sends a request in the first version that Kafka 4 serves. It resizes the reservation to fit only the response.
+// ask sends a request in the oldest version that Kafka 4 serves. It replaces the translation's memory reservation with one that
+// covers only the decoded response.
 func (t *translation) ask(req kmsg.Request) (kmsg.Response, error) {
 	req.SetVersion(t.Current)
 	return t.Broker.Ask(req, func(size int) error {

@@ -21,10 +21,10 @@ type commitMemory struct {
 }
 
 const (
-	// smallRequest limits the memory that a call keeps for its next request, in partitions. Larger memory goes to a
-	// pool that all calls share.
+	// smallRequest is the largest number of partitions for which a call keeps memory for its next request. Larger memory goes to
+	// a pool that all calls share.
 	smallRequest = 1024
-	// largestReused limits the memory that is used again, in partitions. Larger memory is left to the garbage
+	// largestReused is the largest number of partitions for which memory is used again. Larger memory is left to the garbage
 	// collector.
 	largestReused = 64 << 10
 	// minPartitionSize is the smallest size of a partition in a request.
@@ -33,7 +33,7 @@ const (
 
 var largeCommitMemories sync.Pool
 
-// grow takes larger memory from the pool if a request of this size may need it.
+// grow replaces m with a larger commitMemory from the pool, if a request with this many bytes may not fit.
 func (m *commitMemory) grow(bytes int) {
 	if bytes <= minPartitionSize*max(smallRequest, cap(m.partitions)) {
 		return

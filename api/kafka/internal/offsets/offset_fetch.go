@@ -80,7 +80,8 @@ func (k *offsetCall) denyGroups() {
 	}
 }
 
-// askForOffsets sends the request to the groups that have no answer yet.
+// askForOffsets asks the coordinator for the offsets of each requested group, except those that already have a result or an
+// error.
 func (k *offsetCall) askForOffsets() {
 	f := &k.fetch
 	if len(f.groups) == 1 && len(f.answered) == 0 {

@@ -43,8 +43,9 @@ func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGr
 	return ofID, ofGroup, answers[1].IsGuarded
 }
 
-// passTxnCommit forwards offsets for a group of the broker, and completes the call. If needsCheck is true, the topics must have
-// their names and ids.
+// passTxnCommit forwards a TxnOffsetCommit for a group that the broker owns, and completes the call. ofID is the owner of the
+// transactional id. If needsCheck is true, kcoord first runs its own member check, and each topic in req must have both its name
+// and its id.
 func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownership.Owner, needsCheck bool) {
 	begin := txn.BeginOffsets{Implicit: k.Version > lastWithoutAdding, VerifyOffsets: txn.VerifyOffsets{
 		Client: k.Conn.TxnClient(), TransactionalID: req.TransactionalID, Group: req.Group, Control: k.Conn.Controls(req.TransactionalID),
@@ -86,7 +87,7 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 	k.Complete(p.Resp, p.Err)
 }
 
-// refusal is the error code with which kcoord's check of the group member refuses a commit.
+// refusal is a Kafka error code, used as a Go error. It means that kcoord's member check has refused a commit.
 type refusal int16
 
 func (r refusal) Error() string { return kerr.TypedErrorForCode(int16(r)).Message }

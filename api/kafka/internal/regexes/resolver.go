@@ -30,7 +30,8 @@ const (
 	maxRunning, maxSlowRunning = 32, 4
 	// timeSlice is how long a job matches names before it lets other jobs use the processor.
 	timeSlice = 5 * time.Millisecond
-	// maxQuickTime and maxMatchTime limit the processor time of one expression in a group's job, and in a slow job.
+	// These constants limit the processor time for matching one expression. maxQuickTime applies in a group's job. An expression
+	// that needs more gets a slow job of its own, in which maxMatchTime applies.
 	maxQuickTime, maxMatchTime = 100 * time.Millisecond, 10 * time.Second
 	// maxCharge limits how much of one time slice counts against an expression's time limit. Otherwise a pause of the process
 	// could make the expression count as too slow.
@@ -85,7 +86,7 @@ type queue struct {
 	jobs    map[key]struct{} // guarded by Resolver.mu
 }
 
-// key identifies a job. Only a slow job has a pattern.
+// key identifies a job. The field pattern is set only for a slow job, which matches a single expensive expression.
 type key struct{ group, pattern string }
 
 // New returns a resolver whose jobs end with the context. Matching takes at most half of the processors.

@@ -46,7 +46,7 @@ func addPartitionsToTxn(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) error
 	if !k.Authorize(right, name, k.Respond) {
 		return nil
 	}
-	// Brokers need no rights on topics: req.Topics is empty since version 4.
+	// Only clients need rights on the topics. Brokers send version 4 or later, in which req.Topics is empty.
 	denied := call.DeniedOf(k, access.TopicWrite, req.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) string { return t.Topic })
 	lookup := k.Server.LookupTopics()
 	for i := range all {

@@ -49,9 +49,9 @@ func initProducerIDResponse(k *call.Call, resp group.Response, err error) kmsg.R
 	return out
 }
 
-// refuseIdempotent answers an invalid request without a transactional id. As in Kafka, an authorization error takes precedence.
-// The request is authorized if the client has WRITE on any topic, which no test request can check. So kcoord sends the request
-// itself to the broker, to see whether it is denied.
+// refuseIdempotent answers an invalid InitProducerId request without a transactional id. As in Kafka, an authorization error
+// takes precedence. The client is authorized if it has WRITE on any topic, and kcoord cannot check that with a probe for one
+// resource. So kcoord sends the client's request to the broker, and looks at whether the broker denies it.
 func refuseIdempotent(k *call.Call, req *kmsg.InitProducerIDRequest) error {
 	out := kmsg.NewPtrInitProducerIDResponse()
 	out.ErrorCode, out.ProducerID, out.ProducerEpoch = kerr.InvalidRequest.Code, -1, -1

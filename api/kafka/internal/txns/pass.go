@@ -107,8 +107,9 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstre
 	}, func(t *batchedResult) string { return t.TransactionalID })
 }
 
-// answerForMove returns kcoord's own result for a transaction of the broker, if a change of the transactional id's owner decides
-// that result. Otherwise it returns nil. A broker sends this AddPartitionsToTxn on behalf of a Produce that kcoord has not seen.
+// answerForMove checks one transaction in an AddPartitionsToTxn that a broker has sent for a Produce which kcoord has not seen.
+// The broker owns the transactional id, so kcoord normally forwards the transaction, and the result is nil. But if a change of
+// the id's owner decides the outcome, answerForMove returns kcoord's own answer.
 func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batchedResult {
 	pass := txn.PassOf(txn.AddPartitions{AddPartitionsToTxnRequestTransaction: t, Broker: true})
 	if errors.Is(lookup.Err, kerr.TopicAuthorizationFailed) {

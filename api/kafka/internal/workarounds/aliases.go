@@ -22,8 +22,8 @@ import (
 // UnlistedID is a node id that no Metadata response has.
 const UnlistedID = 999_999_999
 
-// maxRetryGap is the longest time between two lookups of a stuck client at one gateway. It backs off for up to 5 s, and asks
-// the gateways in random order.
+// maxRetryGap is the longest time between two FindCoordinator requests that a stuck client sends to the same gateway. The client
+// backs off for up to 5 s after each request, and asks the gateways in random order.
 const maxRetryGap = 20 * time.Second
 
 // recentLookups tracks clients across their connections, because franz-go sends each lookup to another address.

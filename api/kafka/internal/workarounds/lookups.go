@@ -32,13 +32,14 @@ type lookupSeries struct {
 	delay         time.Duration // doubles with each refusal, so that a slow client can still connect
 }
 
-// ShouldRefuseLookup reports whether to apply the workaround RefuseLookup to a lookup whose coordinator may have a new address.
-// It keeps the lookup's strings.
+// ShouldRefuseLookup reports whether to apply the workaround RefuseLookup to a FindCoordinator request. It is meant for a client
+// that may be stuck at its coordinator's old address. The method retains the strings in l.
 func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
 	if !c.MayBeLibrdkafka() {
 		return false
 	}
-	// A producer's lookups are too rare to form a series, and they go to different gateways.
+	// The code below recognizes a stuck client by repeated lookups on one connection. That fails for a producer, because its
+	// lookups are rare and go to different gateways.
 	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markHelped(maphash.Comparable(idSeed, l)) {
 		return c.server.use(RefuseLookup)
 	}

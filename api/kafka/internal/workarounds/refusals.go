@@ -42,7 +42,8 @@ func (c *Conn) NoteNewRole() {
 	r.redirects, r.since = 0, time.Time{}
 }
 
-// ShouldCloseMisdirected reports whether to apply the workaround CloseMisdirected after a request to a follower.
+// ShouldCloseMisdirected reports whether a follower should close the connection, because it has answered NOT_COORDINATOR at least
+// MaxRedirects times. Call it after a request. It returns false if the workaround CloseMisdirected is off.
 func (c *Conn) ShouldCloseMisdirected() bool {
 	r := &c.refusals
 	if r.hasRedirect.Swap(false) {
@@ -51,7 +52,8 @@ func (c *Conn) ShouldCloseMisdirected() bool {
 	return r.redirects >= MaxRedirects && c.server.use(CloseMisdirected)
 }
 
-// ShouldCloseLeaderless reports whether to apply the workaround CloseLeaderless after a request to a node without a leader.
+// ShouldCloseLeaderless reports whether a node without a leader should close the connection, because it has refused the client's
+// requests for at least MaxLeaderlessTime. Call it after a request. It returns false if the workaround CloseLeaderless is off.
 func (c *Conn) ShouldCloseLeaderless(now time.Time) bool {
 	r := &c.refusals
 	if !r.hasRefusal.Swap(false) {

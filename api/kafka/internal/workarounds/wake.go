@@ -25,14 +25,16 @@ const (
 	// WakeDelay is how long a connection must be silent before it is woken. It must exceed one second, because librdkafka does
 	// not look for the coordinator sooner.
 	WakeDelay = 2 * time.Second
-	// repeatPeriod is how long after a wake-up a new connection with the same client id may belong to the woken producer. It is
-	// long enough to repeat the wake-up three times. The period starts again when another client with that client id is woken.
+	// repeatPeriod is how long kcoord may repeat the wake-up of a producer. During this period, a new connection with the same
+	// client id may belong to that producer. The period allows three repetitions. It starts again when another client with that
+	// client id is woken.
 	repeatPeriod = 3 * WakeDelay
-	// wakePeriod is how long after a change of the cluster producers may be woken. By default, librdkafka keeps an unused
-	// coordinator for this long.
+	// wakePeriod is how long kcoord may wake hanging producers after the cluster has changed. By default, librdkafka remembers an
+	// unused coordinator for this long.
 	wakePeriod = 15 * time.Minute
-	// maxUnusedAge is the age up to which an unused connection may be woken. A client may have opened a younger one because the
-	// cluster changed. An older one belongs to a client that is merely idle.
+	// maxUnusedAge limits which unused connections kcoord closes to wake their client. If a connection has been unused for less
+	// time, the client may have opened it because the cluster changed. If it has been unused for longer, the client is merely
+	// idle.
 	maxUnusedAge = 15 * time.Second
 	// maxHelped limits how many producers and lookups markHelped remembers.
 	maxHelped = 100_000
@@ -46,7 +48,8 @@ type Cluster struct {
 	LacksLeader bool
 }
 
-// hasDepartureSince reports whether a node has stopped, or has left Metadata while it runs.
+// hasDepartureSince reports whether a node has left since an earlier view of the cluster. Either it has stopped, or it still runs
+// but Metadata no longer lists it.
 func (c Cluster) hasDepartureSince(earlier Cluster) bool {
 	return slices.ContainsFunc(earlier.Brokers, func(id int32) bool {
 		hasStopped := !slices.Contains(c.Brokers, id)
@@ -74,7 +77,8 @@ type producer struct {
 
 var idSeed = maphash.MakeSeed()
 
-// Round is one pass over a server's connections. It says which kinds of connections may be woken.
+// Round is one pass over a server's connections, in which kcoord wakes hanging librdkafka producers by closing connections. The
+// Round says which kinds of connections may be closed.
 type Round struct {
 	now                         time.Time
 	wakesProducers, wakesUnused bool
@@ -98,8 +102,8 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	}
 	ch.cluster = cluster
 	maps.DeleteFunc(ch.wokenAt, func(_ uint64, at time.Time) bool { return now.Sub(at) >= repeatPeriod })
-	// After a node has left, the producers need time to connect elsewhere. If this node has no leader, it may not notice that
-	// another node has left.
+	// After a node has left, wait before waking unused connections, because the producers need time to connect elsewhere. Also
+	// wake them while this node has no leader, because it may then not notice that another node has left.
 	isDepartureDue := ch.needsRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
 		ch.needsRound = false
@@ -130,8 +134,8 @@ func (ch *changes) followsWake(now time.Time, client uint64) bool {
 	return now.Sub(ch.wokenAt[client]) < repeatPeriod
 }
 
-// markHelped records that a producer or a lookup gets a workaround. It returns true only the first time since the cluster last
-// changed.
+// markHelped records that kcoord applies a workaround to a producer, or to a lookup of a coordinator. id identifies the producer
+// or the lookup. For each id, markHelped returns true at most once after each change of the cluster.
 func (ch *changes) markHelped(id uint64) bool {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -159,8 +163,8 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	case kmsg.SASLHandshake, kmsg.SASLAuthenticate:
 		return
 	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
-		// librdkafka sends these requests on any connection, so this one still counts as unused. But the woken producer may need
-		// it to find its coordinator, so a repeated wake-up must not close it.
+		// librdkafka sends these requests on any connection, so the connection still counts as unused. But a producer that kcoord
+		// has just woken may need the connection to find its coordinator. So do not close it to repeat the wake-up.
 		c.mayRepeatWake.Store(false)
 		return
 	case kmsg.EndTxn, kmsg.InitProducerID:

@@ -77,7 +77,7 @@ func (b *backupInput) read(ctx context.Context, activity string, use func(io.Rea
 	return nil
 }
 
-// readProgress shows how many bytes were written to it.
+// readProgress is a writer that shows the progress of reading a backup. It counts the bytes that are written to it.
 type readProgress struct {
 	bar         *cli.ProgressBar
 	activity    string

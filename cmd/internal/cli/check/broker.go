@@ -59,7 +59,8 @@ func (c *checker) settings(ctx context.Context) {
 	c.differences(ctx, values)
 }
 
-// differences compares kcoord's settings with those of all brokers. The argument own has those of the broker c.node.
+// differences compares kcoord's settings with those of all brokers. The argument own has the settings of the broker c.node, which
+// the caller has already read.
 func (c *checker) differences(ctx context.Context, own map[string]string) {
 	brokers := config.Brokers{Values: map[int32]map[string]string{c.node: own}}
 	var others []int32

@@ -72,7 +72,7 @@ type checker struct {
 	layout layout
 }
 
-// add adds a finding, unless another listener with the same settings has already caused it.
+// add adds a finding, unless an identical one exists. Listeners with the same settings cause identical findings.
 func (c *checker) add(l Level, format string, args ...any) {
 	if f := (Finding{Level: l, Text: fmt.Sprintf(format, args...)}); !slices.Contains(c.found, f) {
 		c.found = append(c.found, f)

@@ -7,7 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// offsetsCleanup warns if retention deletes records of __consumer_offsets. Other checks report a missing right.
+// offsetsCleanup warns if the cleanup policy of __consumer_offsets lets retention delete its records. It stays silent if the
+// account may not read that policy, because other checks report the missing right.
 func (c *checker) offsetsCleanup(ctx context.Context) {
 	settings := new(cluster.SettingsCache).OfTopics(ctx, c.client, []string{offsetsTopic}, 0, cluster.CleanupPolicyKey)
 	if policy := settings[offsetsTopic].Values[cluster.CleanupPolicyKey]; strings.Contains(policy, "delete") {

@@ -50,8 +50,8 @@ func (c *checker) connect(ctx context.Context) bool {
 	return true
 }
 
-// logIn connects to the first broker that responds. If none does, it adds a finding and returns nil. The argument
-// refusal is the level for missing or wrong credentials.
+// logIn connects to the first broker that responds. If none does, it adds a finding and returns nil. The argument refusal is the
+// severity of the finding if the credentials are missing or wrong.
 func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (*upstream.Conn, upstream.Account) {
 	note := ""
 	if refusal == Warn {

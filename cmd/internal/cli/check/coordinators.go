@@ -101,8 +101,8 @@ func (c *checker) oneQuorum(own *broker, coordinators brokers) {
 	}
 }
 
-// allNodesFound reports a failure if fewer brokers advertise a sidecar than the quorum has nodes. The internal topics would then
-// move to too few brokers.
+// allNodesFound reports a failure if fewer brokers advertise a sidecar than the quorum has nodes. Without this check,
+// __consumer_offsets and __transaction_state would be reassigned to too few brokers.
 func (c *checker) allNodesFound(coordinators brokers) {
 	if nodes := max(len(c.config.Quorum.BootstrapServers), len(c.config.Quorum.Voters)); len(coordinators) < nodes {
 		c.add(Fail, "kcoord's settings name %d nodes of its quorum, but only these brokers advertise a sidecar: %s. "+
@@ -132,7 +132,8 @@ func (c *checker) userPartitions(s *survey) {
 	}
 }
 
-// verification checks that the brokers ask kcoord about transactions. kcoord does not see their records.
+// verification checks that all brokers verify transactional writes with the coordinator. kcoord relies on that, because it does
+// not see the records that producers send to a broker without a sidecar.
 func (c *checker) verification(live brokers) {
 	known := live.where(hasSettings)
 	off := known.where(func(b *broker) bool { return b.settings[verificationKey] == "false" })

@@ -19,7 +19,8 @@ const twoLayouts = "kcoord cannot tell which of two layouts you want. " +
 	"For coordinator brokers, keep that setting true, and give sidecars only to brokers without user partitions, also on their inter-broker listener. " +
 	"Then this check prints the next steps."
 
-// verification returns the value of verificationKey that the layout needs, as a part of a sentence.
+// verification returns the value that the broker setting verificationKey must have in this layout. The result is worded for use
+// in a sentence.
 func (l layout) verification() string {
 	switch l {
 	case coordinatorBrokers:
@@ -77,7 +78,8 @@ func (c *checker) downBrokers(s *survey) {
 	}
 }
 
-// verifiesForBrokers reports whether the other brokers ask this running sidecar about transactions.
+// verifiesForBrokers reports whether the other brokers send their requests to verify transactions to this sidecar. It is false if
+// the sidecar is not running.
 func (c *checker) verifiesForBrokers(own *broker) bool {
 	return own.answer.isKcoord() && c.servesBrokers(own) && own.settings[verificationKey] == "true"
 }
@@ -90,9 +92,9 @@ func (c *checker) servesBrokers(own *broker) bool {
 }
 
 // hasCoordinatorBrokers reports whether the cluster has a few dedicated coordinator brokers, or is being set up that way. No
-// setting says so, so the function looks for signs. It requires two, because each single sign also occurs while all brokers are
-// getting a sidecar. One sign must be strong, because a broker with Kafka's defaults shows both weak signs. In an empty cluster,
-// the weak signs suffice, because it can show no others.
+// setting says so, so the function looks for signs. It requires two signs, because a cluster in which all brokers are getting a
+// sidecar can show any single one. At least one sign must be strong, because a broker with Kafka's defaults shows both weak
+// signs. The exception is an empty cluster, which can show only the weak signs.
 func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	with, others := s.brokers.where(hasSidecar), s.brokers.except(hasSidecar)
 	hasOtherWithoutReplica := others.except(hasInternalReplica) != nil

@@ -78,8 +78,8 @@ func (c *checker) connectionLimits(ctx context.Context, broker string, values ma
 // 64 while it is busy copying offsets to the broker.
 const ownConnections = 100
 
-// checkRoom warns if clients can take all connections that a broker accepts. A gateway always gets the warning,
-// because check cannot see the other gateways' limits.
+// checkRoom warns if clients can take all connections that a broker accepts, and leave none for kcoord. A gateway always gets the
+// warning, because the command cannot see how many connections the other gateways allow.
 func (c *checker) checkRoom(broker, key string, limit int) {
 	isSidecar := c.config.GatewayListen.Empty()
 	if isSidecar && c.config.MaxConnections <= limit-ownConnections {

@@ -38,8 +38,9 @@ func (c *checker) sameListeners(s *survey) {
 	}
 }
 
-// allBrokersListed fails if running brokers lack the listener of kcoord's account. Metadata omits them, so they look as if
-// they were down. No request to this broker returns the names of their listeners.
+// allBrokersListed fails if some running brokers lack the listener to which kcoord's account connects. Metadata omits those
+// brokers, so they look as if they were down. The message cannot name their listeners, because no request to kcoord's own broker
+// returns those names.
 func (c *checker) allBrokersListed(s *survey) bool {
 	if s.unlisted == nil {
 		return true
@@ -71,8 +72,8 @@ func (c *checker) unlistedBrokers(all *kmsg.MetadataResponse) (ids []int32) {
 			}
 		}
 	}
-	// Without topics, only the controller id in Metadata can reveal a broker that Metadata does not list. Kafka picks that id at
-	// random among the running brokers, so ask many times.
+	// If the cluster has no topics, only the controller id in a Metadata response can reveal a broker that the response does not
+	// list. Kafka picks that id at random among the running brokers, so ask many times.
 	const samples = 50
 	for i := 0; len(all.Topics) == 0 && i < samples; i++ {
 		m, err := c.metadata([]kmsg.MetadataRequestTopic{})

@@ -92,8 +92,8 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 	}
 }
 
-// nodeID checks that a sidecar can tell which broker is its own. That can fail if kcoord's account logs in at a listener that no
-// client uses.
+// nodeID checks that a sidecar can tell which broker it belongs to. A sidecar may be unable to tell if kcoord's account connects
+// to a listener that no client uses.
 func (c *checker) nodeID(context.Context) {
 	brokers := c.conn.Metadata.Brokers
 	if _, isShared := account.SharedListener(c.config); isShared || !c.config.GatewayListen.Empty() || c.config.NodeID >= 0 || len(brokers) == 1 {
@@ -164,7 +164,8 @@ func (c *checker) otherSidecars(ctx context.Context, l config.Listener, brokers 
 	}
 }
 
-// markersThrough checks that kcoord's account keeps its identity if it sends markers through a sidecar.
+// markersThrough checks that kcoord can send transaction markers through the given sidecar, and that the broker then still sees
+// the principal of kcoord's account.
 func (c *checker) markersThrough(ctx context.Context, l config.Listener, sidecar string) {
 	if shared, ok := account.SharedListener(c.config); !ok || shared.Name != l.Name {
 		return

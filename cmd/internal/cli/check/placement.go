@@ -17,8 +17,8 @@ import (
 // PlaceTopics is the command that findings recommend for moving the internal topics. The caller adds the sidecar's flags.
 const PlaceTopics = "kcoord place-topics"
 
-// placement checks that only coordinator brokers have replicas of the internal topics. It prints the command only if the
-// sidecars are ready for the topics.
+// placement checks that only coordinator brokers have replicas of the internal topics. It recommends the command PlaceTopics only
+// if the sidecars are ready for these topics.
 func (c *checker) placement(ctx context.Context, s *survey, isReady bool) {
 	before, needsCommand := len(c.found), false
 	for _, t := range s.topics {

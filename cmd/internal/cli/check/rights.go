@@ -62,7 +62,8 @@ func (c *checker) right(r accountRight) Coverage {
 	return has
 }
 
-// coverDescribe tests whether the account has the Describe right that r implies.
+// coverDescribe tests whether kcoord's account has Describe on the resources of r. The right r normally implies Describe, but an
+// ACL can still deny it.
 func (c *checker) coverDescribe(r accountRight) Coverage {
 	has, err := r.describe.cover(c.conn)
 	if err != nil {
@@ -92,8 +93,8 @@ func (c *checker) warnOfExceptions(r accountRight, missing []Exception) {
 const openBroker = "The broker seems to have allow.everyone.if.no.acl.found=true. Unless kcoord's account is a super user, it loses each topic that gets an ACL, " +
 	"and commits for that topic fail. So grant it Read on each topic or prefix that has ACLs, but not on all topics: that would lock other users out."
 
-// exceptions reports the topics and prefixes on which the account lacks Describe or Read. They have ACLs already, so a
-// grant on them locks nobody out.
+// exceptions reports the topics and prefixes on which kcoord's account lacks Describe or Read. These resources already have ACLs,
+// so adding a grant for kcoord takes no access away from other users.
 func (c *checker) exceptions(describe, read []Exception) {
 	var denied, literal, prefixed []Exception
 	all := slices.Concat(describe, read)
@@ -209,7 +210,8 @@ func (c *checker) addGrant(operation, resource string) {
 		shell.Command("%s", c.toolsAddress()), shell.Quote(cmp.Or(principal, "User:NAME")), operation, resource)
 }
 
-// authorizer reports whether kcoord applies the broker's ACLs, if that does not follow from TLS or SASL.
+// authorizer adds a finding on whether kcoord enforces the broker's ACLs. It adds none if the broker has no authorizer, or if
+// kcoord's settings already turn authorization on.
 func (c *checker) authorizer(context.Context) {
 	switch {
 	case !c.hasAuthorizer || c.config.Authorize:

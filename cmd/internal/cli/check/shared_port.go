@@ -77,7 +77,8 @@ func (c *checker) movedBrokers(ctx context.Context, s *survey) {
 	}
 }
 
-// toolsAddress returns where Kafka's tools can bootstrap. A broker's port on loopback lacks the TLS that they need for the other brokers.
+// toolsAddress returns an address from which Kafka's tools can bootstrap. It prefers the sidecar's port to the broker's loopback
+// port. The loopback port has no TLS, but the tools need TLS to reach the other brokers.
 func (c *checker) toolsAddress() string {
 	if l := c.config.Account.Shared; l != nil {
 		return advertisedBy(*l)

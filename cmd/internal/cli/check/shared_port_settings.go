@@ -11,7 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-// brokersTLS checks that kcoord's listeners can stand in for those of the running broker, which may have other settings than its file.
+// brokersTLS checks that kcoord's TLS listeners can replace those of the running broker. It uses the broker's live settings,
+// which may differ from its properties file.
 func (c *checker) brokersTLS(of kadm.ResourceConfig) {
 	values, isDynamic := valuesOf(of), map[string]bool{}
 	for _, e := range of.Configs {

@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config/account"
 )
 
-// Site is the cluster around a sidecar. It tells kcoord place-topics where the two topics can go.
+// Site describes the cluster that a sidecar belongs to. It tells kcoord place-topics which brokers can hold __consumer_offsets
+// and __transaction_state.
 type Site struct {
 	c *checker
 	s *survey
@@ -63,7 +64,7 @@ func (site *Site) Close() {
 // Client returns a client for the whole cluster.
 func (site *Site) Client() kmsg.Requestor { return site.c.client }
 
-// Address returns where clients reach the listener of kcoord's account.
+// Address returns the address at which clients reach the listener that kcoord's own account uses.
 func (site *Site) Address() string {
 	if l, isShared := account.SharedListener(site.c.config); isShared {
 		return advertisedBy(l)

@@ -18,8 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-// front is a listener of the sidecar. Its field brokers holds the addresses that the brokers advertise on the matching listener
-// of their own.
+// front is one listener of the sidecar. It stands in front of one listener of the brokers. The field brokers holds the address
+// that each broker advertises for that listener.
 type front struct {
 	config.Listener
 	brokers []kmsg.MetadataResponseBroker
@@ -66,8 +66,9 @@ type broker struct {
 
 func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
 
-// Exactly one of these four functions is true for each broker. The broker of the sidecar that is being checked counts as having a
-// sidecar even before that runs. A silent broker advertises a sidecar that does not run, or this machine cannot reach it.
+// Exactly one of these four functions is true for each broker. The broker behind the sidecar that is being checked always counts
+// as having a sidecar, even if the sidecar does not run yet. A broker is silent if nothing answers at its advertised address:
+// either its sidecar does not run, or this machine cannot reach the address.
 
 func hasSidecar(b *broker) bool   { return b.isOwn || b.answer.isKcoord() }
 func isDataBroker(b *broker) bool { return !hasSidecar(b) && !isDown(b) && b.answer.err == nil }
@@ -113,7 +114,8 @@ func numbers(all []int32) (texts []string) {
 	return texts
 }
 
-// survey returns nil unless a broker advertises this sidecar. It adds no findings.
+// survey finds out which brokers have a sidecar. It returns nil if no broker advertises the address of this sidecar. It adds no
+// findings.
 func (c *checker) survey(ctx context.Context) *survey {
 	s, byID := &survey{}, map[int32]*broker{}
 	get := func(id int32) *broker {

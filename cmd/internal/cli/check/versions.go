@@ -46,7 +46,8 @@ func (c *checker) otherVersions(ctx context.Context) {
 	}
 }
 
-// accessVersions checks that the broker has the test requests of package access, if kcoord would send them.
+// accessVersions checks that the broker is new enough for the requests with which kcoord tests a client's rights (see package
+// access). It skips the check if kcoord would not test rights with these settings.
 func (c *checker) accessVersions(context.Context) {
 	authorizes := c.config.Authorize || (c.hasAuthorizer && c.config.AuthorizesIfNeeded())
 	if authorizes && cluster.MaxVersion(c.conn.Versions, kmsg.UpdateFeatures) < 1 {

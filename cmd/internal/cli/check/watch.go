@@ -109,7 +109,7 @@ func (c *checker) fetchOffsetsTopic() error {
 	}
 }
 
-// polls says whether kcoord serve must poll the broker's groups.
+// polls adds a warning if kcoord serve must poll the broker's groups, because its account may not read __consumer_offsets.
 func (c *checker) polls(context.Context) {
 	if c.config.WatchesBroker && errors.Is(c.fetchOffsetsTopic(), kerr.TopicAuthorizationFailed) {
 		c.add(Warn, "kcoord's account may not read %s. So kcoord polls the groups that the broker owns, and their history is sampled.", offsetsTopic)

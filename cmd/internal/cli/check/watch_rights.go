@@ -86,7 +86,8 @@ func (c *checker) hasNoGroups(ctx context.Context) bool {
 	return err == nil && len(listed) == 0
 }
 
-// coverConfigs tests DescribeConfigs on the cluster, or on a topic that does not exist.
+// coverConfigs returns a function that tests the right DescribeConfigs. Depending on the resource type, it tests the right on the
+// cluster, or on a topic that does not exist.
 func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverage, error) {
 	name := randomName()
 	if resource == kmsg.ConfigResourceTypeBroker {

@@ -82,7 +82,8 @@ func (p *oldClientsPart) read(ctx context.Context, old oldClient) error {
 	return nil
 }
 
-// produce writes values to the topic, in one wrapper. franz-go chooses the format by the version of Produce.
+// produce writes values to the topic as one compressed wrapper message. It limits the version of Produce, which makes franz-go
+// use an old message format.
 func (old oldClient) produce(ctx context.Context, address string, values []string) (batch, error) {
 	versions := kversion.V0_10_0()
 	versions.SetMaxKeyVersion(int16(kmsg.Produce), old.version)

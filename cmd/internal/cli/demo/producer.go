@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// producer makes one transaction, with the requests of Kafka 4.0.
+// producer runs one transaction. It sends the same requests as a producer of Kafka 4.0.
 type producer struct {
 	client *client
 	id     int64

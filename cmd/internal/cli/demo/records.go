@@ -17,7 +17,7 @@ const (
 	committedOffset = 42
 	completeCommit  = 4 // a transactionStatus
 
-	// The content of the records of a future Kafka.
+	// These values make up records that a future release of Kafka might write.
 	futureOffset = 43
 	futureTag    = 99
 	futureType   = 999
@@ -31,7 +31,8 @@ type recordsPart struct {
 	unknownType, unknownTag storage.Record
 }
 
-// threeRecords are the stored records of the part, with their decoded values.
+// threeRecords are the records of a group, an offset and a transaction that this part of the demo stores, with their decoded
+// values.
 type threeRecords struct {
 	group, offset, txn storedRecord
 

@@ -28,7 +28,7 @@ type decoder interface {
 	Decode([]byte) (version int16, err error)
 }
 
-// groupRecord returns the group's record with the type of a value, and decodes it into that value.
+// groupRecord finds the group's stored record that has the same type as value. It returns the record, and decodes it into value.
 func (s *server) groupRecord(ctx context.Context, value groupmeta.Value) (storedRecord, error) {
 	return s.findRecord(ctx, &adminpb.ListRecordsRequest{Group: new(group)}, value, func(key []byte) bool {
 		t, err := groupmeta.TypeOfKey(key)

@@ -134,7 +134,8 @@ func (p *undoPart) awaitReset(ctx context.Context, s *server) (reset event, err 
 	return reset, err
 }
 
-// undo lets a kcoord undo the reset, and checks the result with a client of the group's coordinator.
+// undo runs kcoord offsets undo against the server s, to reverse the reset. It checks the result with c, a client of the group's
+// coordinator.
 func (p *undoPart) undo(ctx context.Context, s *server, c *client) error {
 	if _, err := p.command(ctx, "offsets", "undo", group, "--yes", "--admin", s.Admin); err != nil {
 		return err

@@ -14,8 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// maxListed limits the subscriptions of a group, the topics of a subscription, and the members that hold up a rebalance.
-// JSON has all of them.
+// maxListed limits three lists in the text output: the subscriptions of a group, the topics of a subscription, and the members
+// that hold up a rebalance. The JSON output is complete.
 const maxListed = 5
 
 func isConsumerGroup(g *adminpb.DescribedGroup) bool { return g.GetType() == "consumer" }

@@ -95,7 +95,8 @@ func warnOfHistory(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.Des
 	})
 }
 
-// groupsPerCall keeps a response below the admin API's limit, even if the groups fill a disk.
+// groupsPerCall limits the groups in one call. It keeps the response below the admin API's size limit, even if there are enough
+// groups to fill a disk.
 const groupsPerCall = 100
 
 func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*adminpb.DescribeGroupsResponse, error) {

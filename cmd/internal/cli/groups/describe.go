@@ -73,10 +73,11 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// brokerGroupsAtOnce keeps each call within its time limit. kcoord asks the broker about one group after the other.
+// brokerGroupsAtOnce is how many of the broker's groups one call describes. kcoord asks the broker about one group after the
+// other, so more groups could exceed the call's time limit.
 const brokerGroupsAtOnce = 200
 
-// describe returns the descriptions of the selected groups. In a listing, those of the broker come last.
+// describe returns the descriptions of the selected groups. With --all or --pattern, the broker's groups come after kcoord's.
 func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.DescribeGroupsResponse, error) {
 	own, brokers := d.Groups, []string(nil)
 	if d.lists() {

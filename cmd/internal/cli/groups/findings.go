@@ -15,7 +15,8 @@ import (
 
 func hasNoFinding(g *adminpb.ListedGroup) bool { return len(g.GetFindings()) == 0 }
 
-// sortByFindings puts the most urgent groups first, like the page. The lag decides among equals.
+// sortByFindings puts the groups with the most urgent findings first, as the web page does. Groups of equal urgency are sorted by
+// lag.
 func sortByFindings(groups []*adminpb.ListedGroup) []*adminpb.ListedGroup {
 	byUrgency := map[int][]*adminpb.ListedGroup{}
 	for _, g := range groups {

@@ -35,8 +35,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if !l.WantsKcoord() { // the output does not need that field
 			resp.Groups = nil
 		}
-		// An operator who is removing kcoord takes an empty list as the sign that it can go. So also look for deleted groups that
-		// still have a copy at the broker.
+		// An empty list tells an operator that it is safe to remove kcoord. But deleted groups that still have a copy at the
+		// broker would then come back. So look for them too.
 		if !l.WantsBroker() && len(resp.Groups)+len(l.State)+len(l.Type) == 0 {
 			all, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: l.Pattern, Broker: true})
 			if err != nil {
@@ -81,8 +81,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// checkWatchedList fails if the server is kcoord watch, and its list of the broker's groups is empty and incomplete. Such a
-// server has no groups of its own to show.
+// checkWatchedList fails if the server runs as `kcoord watch` and could not list any of the broker's groups. Such a server has no
+// groups of its own, so there would be nothing to show.
 func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroupsResponse) error {
 	if reason := resp.GetBrokerUnknown(); reason != "" && len(resp.GetBrokerGroups()) == 0 && api.WatchesOnly(ctx) {
 		return fmt.Errorf("the broker's groups are unknown: %s", reason)
@@ -103,7 +103,8 @@ func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 // noticeableAge is how old the computed lag must be before a note below the table says so.
 const noticeableAge = 2 * time.Second
 
-// printGroups prints the groups with the highest lag first. In a table, findings count before the lag.
+// printGroups prints the groups with the highest lag first. A table sorts them by the urgency of their findings first, and then
+// by lag.
 func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty string) error {
 	if a.IsData() {
 		slices.SortFunc(resp.Groups, compareLag)

@@ -34,7 +34,8 @@ func (c *Census) Add(name string, partition int32) {
 	}
 }
 
-// Partitions returns the most likely number of partitions. The parameter found must not be empty.
+// Partitions returns the most likely number of partitions of the topic. The argument found lists the partitions that the folders
+// contain, and must not be empty.
 func (c *Census) Partitions(found []Partition) int {
 	least := int(found[len(found)-1][0].Partition) + 1
 	switch {

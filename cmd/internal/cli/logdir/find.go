@@ -67,8 +67,8 @@ func Find(paths []string, topics ...string) ([]Log, error) {
 	return logs, err
 }
 
-// FindWithUnfinished is like Find. It also returns the unfinished copies of partitions that have no other folder, without
-// their segments.
+// FindWithUnfinished is like Find. It also returns the partitions for which it has found only an unfinished copy from another
+// disk. These results list no segments.
 func FindWithUnfinished(paths []string, topics ...string) (logs, unfinished []Log, err error) {
 	f := finder{topics: topics, seen: map[string]bool{}}
 	for _, path := range paths {
@@ -124,7 +124,8 @@ func (f *finder) addFile(path string, info fs.FileInfo) error {
 		return usererror.Errorf("%s is not a segment: name a file such as 00000000000000000000.log, or its folder", path)
 	}
 	l := newLog(path, filepath.Dir(path))
-	// A folder such as ticket-4711 only looks like a partition. In a real one, a segment has an index.
+	// Do not trust the folder's name alone: ticket-4711 looks like a partition too. In a real partition's folder, a segment has
+	// an index file next to it.
 	if _, err := os.Stat(strings.TrimSuffix(path, ".log") + ".index"); err != nil && l.Topic != OffsetsTopic && l.Topic != TransactionsTopic {
 		l.Topic = ""
 	}

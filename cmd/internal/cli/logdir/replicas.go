@@ -100,7 +100,7 @@ func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Part
 	return partitions, nil
 }
 
-// reportDoubts names the folders that may have had later records than the first replica of a partition.
+// reportDoubts warns of ignored folders that may have had later records than p[0], the replica that is used.
 func (r *Reader) reportDoubts(ctx context.Context, p Partition, strays []Log) {
 	for _, other := range p[1:] {
 		switch {
@@ -141,8 +141,8 @@ func checkOneTopic(logs []Log) error {
 	return nil
 }
 
-// readFields returns the words of a small file, or none if it cannot be read. The segments contain all that is needed
-// without such files.
+// readFields returns the words of a small file, or nil if the file cannot be read. That is no error, because the segments alone
+// contain all necessary data.
 func readFields(path string) []string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"os"
 )
 
-// readAhead is the smallest read. It stays in the processor's cache while its batches are decoded.
+// readAhead is the minimum size of a read from the file. This much data stays in the processor's cache while its batches are
+// decoded.
 const readAhead = 256 << 10
 
 // window holds a part of a file in memory. After an error it returns no bytes, so callers check err once.
@@ -48,7 +49,7 @@ func (w *window) load(position, n int64) {
 	_, _ = w.ReadAt(w.data, position)
 }
 
-// ReadAt reads from the file, and leaves the bytes in memory alone. It also sets w.err.
+// ReadAt reads directly from the file, and does not change the part that the window holds in memory. It stores an error in w.err.
 func (w *window) ReadAt(p []byte, position int64) (int, error) {
 	if w.err = cmp.Or(w.err, context.Cause(w.ctx)); w.err != nil {
 		return 0, w.err

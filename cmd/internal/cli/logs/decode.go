@@ -104,7 +104,8 @@ func hasValidStatus(v txnlog.Value) bool {
 	return txnstate.Status(v.TransactionStatus) <= txnstate.PrepareEpochFence
 }
 
-// checkVersion returns the problem of a value, given the error of its decoding.
+// checkVersion returns an error if a record's value has a negative version, or a version above highest. Otherwise it returns err,
+// which is the error from decoding the value.
 func (d *decoder) checkVersion(value []byte, highest int16, err error) error {
 	if len(value) < 2 {
 		return err

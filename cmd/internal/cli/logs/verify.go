@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// maxFindings limits the places of each kind that a result lists.
+// maxFindings limits how many findings of each kind the result lists.
 const maxFindings = 1000
 
 type verifyCommand struct{ logFlags }

@@ -159,7 +159,8 @@ func (m *move) summary(results []*adminpb.MoveReport) string {
 	return strings.Join(sentences, " ")
 }
 
-// checkVerb says what the command does with the member check of a group that stays at the broker.
+// checkVerb returns "start" or "end". A streams group stays at the broker, so the command only starts or ends kcoord's check that
+// its transactional commits name a member.
 func (m *move) checkVerb() string {
 	if m.to == admin.OwnerKcoord {
 		return "start"
@@ -205,7 +206,8 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	progress := cli.NewProgress()
 	defer progress.Clear()
 	progress.Begin("planning", int64(len(names)))
-	// Send the request even if nothing has matched. It then only shows whether kcoord can move anything at all.
+	// Send the request even if no group or id has matched. The response then shows only whether kcoord is able to change owners
+	// at all.
 	plan, err := receive(ctx, api.PlanMoves, m.kind.request(m.to, names), func(done int, _ *adminpb.MoveReport) {
 		progress.Add(int64(done) - progress.Done)
 	})
@@ -226,7 +228,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 // maxDetailed limits the output: if a command moves more groups or transactional ids than this, it does not print each step.
 const maxDetailed = 10
 
-// apply makes the moves, and prints their results.
+// apply moves the named groups or transactional ids to their new owner, and prints the results.
 func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*adminpb.MoveReport, error) {
 	bar := cli.NewProgressBar(os.Stderr)
 	results, err := receive(ctx, api.ApplyMoves, m.kind.request(m.to, names), func(done int, r *adminpb.MoveReport) {

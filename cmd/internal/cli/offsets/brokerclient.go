@@ -75,10 +75,10 @@ func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 	return s.client.Broker(int(node)).RetriableRequest(ctx, req)
 }
 
-// checked runs a read of some groups, or of all groups if the list is empty. It fails if a former coordinator may have answered.
-// The client finds the coordinators by itself, starting at the user's address, and caches them. So checked compares the leader
-// epochs of __consumer_offsets: those that this broker showed before the first read must still be the highest ones after the
-// read.
+// checked calls the function read, which reads the given groups, or all groups if none are given. It fails if a former
+// coordinator may have answered. That can happen because the client caches the coordinators, which it has found through the
+// broker at the user's address. To detect it, checked records the leader epochs of __consumer_offsets that this broker shows
+// before the first read. After each read, no broker may show a higher epoch for the groups' partitions.
 func (b *brokerClient) checked(ctx context.Context, read func() error, groups ...string) error {
 	if b.singleBroker {
 		return read()
@@ -117,7 +117,8 @@ func (b *brokerClient) checked(ctx context.Context, read func() error, groups ..
 	return nil
 }
 
-// noteLeaders sets the field leaders, unless it is set.
+// noteLeaders stores the leaders of the partitions of __consumer_offsets in b.leaders. It does nothing if they are already
+// stored.
 func (b *brokerClient) noteLeaders(ctx context.Context) error {
 	if len(b.leaders) > 0 {
 		return nil
@@ -278,8 +279,8 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	return nil
 }
 
-// hasOnlyMirrorMember reports whether a group at the broker certainly has no member except the one that kcoord's mirror has
-// added. Such a group is not in use, so an export removes that member.
+// hasOnlyMirrorMember reports whether a group at the broker has exactly one member: the one that kcoord has added for copying
+// offsets there. It returns false if it cannot tell. Such a group is not in use, so an export removes that member.
 func (b *brokerClient) hasOnlyMirrorMember(ctx context.Context, group string) bool {
 	p, err := cluster.PresenceOf(ctx, b.raw, group, cluster.Query{Depth: cluster.ConsumerMembers})
 	return err == nil && p.HasMirrorMember() && !p.HasClients()

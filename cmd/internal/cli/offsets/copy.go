@@ -184,7 +184,7 @@ func copyOffsets(ctx context.Context, a *cli.AdminFlags, brokers string, f copyF
 	})
 }
 
-// execute prints the plan. If the user confirms it, execute copies each group. Only a dry run may have no target.
+// execute prints the plan. If the user confirms it, execute copies each group. The argument target may be nil only in a dry run.
 func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []groupCopy, target copyTarget) error {
 	var ids []string
 	for _, c := range copies {

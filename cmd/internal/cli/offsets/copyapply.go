@@ -19,7 +19,8 @@ import (
 const (
 	// groupsAtOnce is the number of groups that are copied concurrently, so that they share the disk syncs of the target.
 	groupsAtOnce = 64
-	// changesAtOnce limits the target's memory, and the time of each call.
+	// changesAtOnce limits the offset changes that are in flight at once. That bounds the memory that the target of the copy
+	// needs, and the duration of each call.
 	changesAtOnce = 50_000
 	// maxUnavailable is the number of unavailable groups after which a copy gives up, because its target seems to be gone. A
 	// single group can also be unavailable while the target works.

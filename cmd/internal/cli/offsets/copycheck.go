@@ -23,7 +23,7 @@ import (
 type copyTarget interface {
 	// ends returns the end offsets of the topics' partitions, and whether a missing partition is known not to exist.
 	ends(ctx context.Context, topics []string) (ends map[entity.TopicPartition]int64, isComplete bool)
-	// check returns the errors that commit would return. It only warns of groups with members.
+	// check returns the errors that commit would return. For a group with members, it prints a warning and returns no error.
 	check(ctx context.Context, a *cli.AdminFlags, copies []groupCopy) []error
 	commit(ctx context.Context, plan *adminpb.OffsetsPlan) error
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
-// groupsPerRead is the number of groups whose offsets a copy reads with one request to each broker.
+// groupsPerRead is how many groups an import or export reads at once. It sends one request to each broker for their offsets.
 const groupsPerRead = 100
 
-// comparison plans the copies between kcoord and a running broker.
+// comparison compares the offsets in kcoord with those at a running broker, to plan an import or an export.
 type comparison struct {
 	a       *cli.AdminFlags
 	api     cli.API

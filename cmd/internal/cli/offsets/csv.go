@@ -17,9 +17,9 @@ import (
 // group comes first.
 
 var (
-	// needsMark matches the names that get a leading apostrophe in a CSV file. A spreadsheet would run them as a formula, or they
-	// look like mistakes because they are empty or have spaces around them. The pattern skips a name's own leading apostrophes,
-	// so that removing the added one is never ambiguous.
+	// needsMark matches the names that get a leading apostrophe in a CSV file. These are names that a spreadsheet would run as a
+	// formula, and names that look like mistakes because they are empty or have spaces around them. If such a name already begins
+	// with apostrophes, it gets one more, so that a reader knows when to remove one.
 	needsMark = regexp.MustCompile(`^'*($|[=+\-@＝＋－＠\s\x{feff}])|\s$`)
 	plainCell = regexp.MustCompile(`^[\w.-]+$`)
 	// inQuotes escapes a name for a quoted cell. It also doubles the CR of a CRLF, because package csv removes one CR even inside
@@ -69,8 +69,8 @@ type csvOffset struct {
 
 const csvForms = "use the columns topic, partition, offset, or group, topic, partition, offset"
 
-// parseCSV reads the offsets in a file, and names the columns that it ignores. The argument named has the groups on the
-// command line.
+// parseCSV reads the offsets in a file. It also returns the names of the columns that it has ignored. The argument named lists
+// the groups that were given on the command line.
 func parseCSV(text io.Reader, named []string) (offsets []csvOffset, ignored []string, _ error) {
 	head, next := openTable(text)
 	first, err := next()

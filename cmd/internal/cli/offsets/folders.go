@@ -44,7 +44,8 @@ type rescue struct {
 	// commits holds the transactions whose commit was decided, but whose markers were not all written, by producer id. It is nil
 	// until it is needed.
 	commits map[int64]txnlog.Value
-	// unknownCommits says which partitions readCommits has not found. It is empty if there are none.
+	// unknownCommits is a message about the partitions of __transaction_state that readCommits has not found. It is empty if all
+	// were found.
 	unknownCommits string
 	gaps           int // counts the damaged places that were skipped
 }
@@ -189,7 +190,8 @@ func (p *offsetsReplay) visit(b *logdir.Batch) error {
 }
 
 func (p *offsetsReplay) applyOffset(b *logdir.Batch, r *recordbatch.Record, txn storage.Txn) {
-	// Both types of keys name the same offset, and Kafka before 4.0 allows the same values under them.
+	// Convert the key to the type OffsetCommit. The legacy key type identifies an offset by the same fields, and Kafka before 4.0
+	// allows the same values with both types.
 	p.key = append(binary.BigEndian.AppendUint16(p.key[:0], uint16(groupmeta.TypeOffsetCommit)), r.Key[2:]...)
 	rec := p.codec.Decode(storage.Record{Key: p.key, Value: r.Value, Txn: txn})
 	if rec.Kind != state.KindOffset {

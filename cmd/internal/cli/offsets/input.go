@@ -28,7 +28,8 @@ var (
 const (
 	maxChanges = 2_000_000
 	// readingMemory is Go's soft memory limit while a file is read, and maxTextBytes limits the text that stays in memory. With
-	// these limits, a command can refuse an oversized file even if it shares a pod of 1 GiB with the server.
+	// these limits, a command refuses an oversized file before it runs out of memory, even if it shares a pod of 1 GiB with the
+	// server.
 	readingMemory = 640 << 20
 	maxTextBytes  = 64 << 20
 	maxRowBytes   = 2 << 20
@@ -40,8 +41,9 @@ const (
 	maxJSONValueBytes            = 1 << 20
 )
 
-// readText passes the text of a file to the function parse. The path "-" means stdin. If parse fails, the error begins
-// with the path and the remark. If the file cannot be read, readText reports that instead.
+// readText passes the text of a file to the function parse. The path "-" means stdin. If parse fails, readText prefixes its error
+// with the arguments path and remark. If parse has failed because the file could not be read, readText returns the read error
+// instead.
 func readText(path, remark string, limit textfile.Limit, parse func(io.Reader) error) error {
 	debug.SetGCPercent(50) // otherwise garbage can double the memory of a large file
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), readingMemory)))

@@ -23,8 +23,8 @@ var jsonStart = regexp.MustCompile(`^\s*\{\s*"`)
 
 var topicID = regexp.MustCompile(`^[\w-]{22}$`)
 
-// parsePlan reads a plan in JSON or YAML. It takes values as they are written, because YAML would read 020 as 16, and
-// a forgotten offset as an order to delete it.
+// parsePlan reads a plan in JSON or YAML. It interprets the text of each value itself. A YAML decoder would read 020 as 16. It
+// would also read a forgotten value as null, which tells kcoord to delete the offset.
 func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
 	in, changes := bufio.NewReaderSize(text, 64<<10), changeList{names: newSharedNames()}
 	read := newYAMLReader

@@ -140,7 +140,8 @@ func newJSONReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.N
 	}
 }
 
-// Read feeds the decoder, which reads only while its next token is incomplete.
+// Read passes the input to the JSON decoder, and fails if a single value is too long. The decoder calls Read only while its next
+// token is incomplete.
 func (r *jsonReader) Read(p []byte) (int, error) {
 	if r.ahead.Len() > maxJSONValueBytes {
 		return 0, textfile.Exceeded("a value is longer than the limit of %d MiB", maxJSONValueBytes>>20)

@@ -147,7 +147,7 @@ func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 	return a.PrintNote(strings.Join(append(notes, ""), "\n"))
 }
 
-// firstOf lists the first names in alphabetical order.
+// firstOf sorts names alphabetically, and lists the first few for a message.
 func firstOf(names []string) string {
 	slices.Sort(names)
 	return table.FirstNames(names, 10)

@@ -81,8 +81,8 @@ func (r *resetCommand) lists() bool { return r.AllGroups || len(r.Pattern) > 0 }
 
 func (r *resetCommand) isDryRun() bool { return r.DryRun || r.Export && !r.Yes }
 
-// cutLeftOut handles the offline partitions that the plans leave out. It drops the plans that have no changes because of them. It
-// returns the other plans, and an error that lists the offline partitions.
+// cutLeftOut returns an error that lists the offline partitions which the plans leave out. It also returns the plans, except
+// those that have no changes because their partitions are offline.
 func cutLeftOut(plans []*adminpb.OffsetsPlan) (rest []*adminpb.OffsetsPlan, _ error) {
 	var names []string
 	var cause string
@@ -188,8 +188,8 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 }
 
 // groupsWithOffsets returns the groups that have offsets. If needsLog is set, it counts only offsets in partitions that may still
-// exist. Without patterns, it includes the broker's groups only if the server is kcoord watch, because scripts rely on kcoord
-// serve to leave them alone.
+// exist. The groups that the broker coordinates are included only if there are patterns, or if the server runs as `kcoord watch`.
+// With `kcoord serve`, scripts rely on a reset of all groups leaving the broker's groups alone.
 func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string, needsLog bool) (groups []string, _ error) {
 	node, err := cli.Call(ctx, api.DescribeNode, &adminpb.DescribeNodeRequest{})
 	if err != nil {

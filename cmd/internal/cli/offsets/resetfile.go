@@ -124,7 +124,7 @@ func offsetsByGroup(rows []csvOffset) map[string][]*adminpb.OffsetToSet {
 	return offsets
 }
 
-// The notes of offsets outside the log end with these words.
+// If an offset lies outside its partition's log, the note about it ends with one of these phrases.
 const (
 	beforeLog = " is before the log"
 	afterLog  = " is after the log"

@@ -26,10 +26,12 @@ const (
 type Goal struct {
 	Brokers []int32
 	Racks   map[int32]string // by broker
-	// NeedsCordon means that all of Brokers must be cordoned in the end. Cordoned has those that are cordoned now.
+	// NeedsCordon means that every broker in Brokers must be cordoned when the plan is done. Cordoned lists the brokers that are
+	// cordoned now.
 	NeedsCordon bool
 	Cordoned    []int32
-	// Settings are those of a broker. A missing topic is created from them, unless they are nil.
+	// Settings contains a broker's settings, which determine how a missing topic is created. If Settings is nil, the plan creates
+	// no topic.
 	Settings map[string]string
 }
 
@@ -63,8 +65,8 @@ func (p Plan) IsEmpty() bool {
 func Factor(current, brokers int) int { return min(max(current, 3), brokers) }
 
 // MinISR returns the min.insync.replicas that a topic needs. The value is at least 2, unless that would block writes while one
-// replica is stopped. The reason is that followers fetch through the leader's sidecar, so they drop out of sync when the sidecar
-// dies. With a value of 1, none of them could then become the leader.
+// replica is stopped. Followers fetch through the leader's sidecar, so they stop replicating when that sidecar dies. With a value
+// of 1, they would drop out of the ISR, and none of them could become the leader.
 func MinISR(current, factor int) int { return min(max(current, 2), max(factor-1, 1)) }
 
 // NewPlan compares the cluster with a goal. It changes nothing.

@@ -46,7 +46,8 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 	}
 	if existing != nil && (f.IgnoreFormatted || f.Auto) {
 		if f.ClusterID != "" && existing.ClusterID != f.ClusterID {
-			// The folder cannot tell which quorum is the newer one. Starting a replaced quorum would serve old offsets.
+			// The folder and the flag name different quorums, and kcoord cannot tell which is the newer one. So refuse: a quorum
+			// that has been replaced would serve old offsets.
 			return usererror.Errorf("the data folder %[1]s is formatted for node %[2]d of cluster %[3]s, but --cluster-id is %[4]s: "+
 				"if you have recovered or restored another node, do not start this one (https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#start-the-new-quorum); "+
 				"otherwise use --cluster-id %[3]s and keep the folder, which may have the only copy of the data",

@@ -114,8 +114,8 @@ func (lg log) describe(l line) (described, error) {
 	return lg.value(key, b)
 }
 
-// keyOf returns the key of a value, after checking that it can be decoded. If the line has no key, keyOf derives the
-// key's first bytes from the type's name.
+// keyOf returns the key that belongs to the value in a line. It fails if the key cannot be decoded. If the line has no key, keyOf
+// derives the first bytes of one from the name of the line's type.
 func (lg log) keyOf(l line) ([]byte, error) {
 	if l.Key == nil {
 		key, ok := lg.named(l.Type)

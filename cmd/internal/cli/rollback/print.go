@@ -33,7 +33,7 @@ func (p *printer) step(number int, text string) {
 	p.line("  %d. %s", number, text)
 }
 
-// names lists the first of count groups or transactional ids.
+// names returns the number of groups or transactional ids, followed by the first few of their names.
 func (p *printer) names(log string, names []rollback.Text, count int) string {
 	return table.Count(int64(count), entityNouns[log]) + ": " + rollback.ListNames(names, count, p.maxNames)
 }

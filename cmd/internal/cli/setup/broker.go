@@ -54,7 +54,8 @@ type listener struct {
 	tls               []value
 }
 
-// hop returns the protocol between kcoord and the broker. Only TLS can carry a client's certificate.
+// hop returns the security protocol between kcoord and the broker. It keeps TLS only if the listener asks for client
+// certificates, because only TLS can carry them.
 func (l listener) hop() config.Protocol {
 	switch {
 	case l.clientAuth != "":
@@ -100,7 +101,8 @@ func (b *broker) getFor(l listener, key string) value {
 	return v
 }
 
-// refuse records that init cannot work with a value.
+// refuse records an error which says that `kcoord init` cannot work with a value in the broker's file. Only the first error is
+// kept.
 func (b *broker) refuse(v value, page, format string, args ...any) {
 	where := fmt.Sprintf("%s in %s line %d", v.Key, b.file.Name, v.Line)
 	if v.Line == 0 {
@@ -109,7 +111,8 @@ func (b *broker) refuse(v value, page, format string, args ...any) {
 	b.err = cmp.Or(b.err, refuse(page, "%s: %s", where, fmt.Sprintf(format, args...)))
 }
 
-// readBroker applies Kafka's rules to a file. Kafka advertises canonicalName for an empty host.
+// readBroker interprets a broker's properties file as Kafka does. canonicalName is the host name that Kafka advertises for a
+// listener without a host.
 func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, error) {
 	b := &broker{file: file, copied: map[string]string{}}
 	controllers := list(strings.ToUpper(b.get("controller.listener.names").text))
@@ -311,7 +314,7 @@ func (b *broker) readStore(l *listener, page, fileKey, textKey string, otherKeys
 	}
 }
 
-// tlsValue returns the zero value if the listener does not use the key.
+// tlsValue returns the listener's TLS setting with this key, or the zero value if the listener does not use the key.
 func (l listener) tlsValue(key string) value {
 	if i := slices.IndexFunc(l.tls, func(v value) bool { return v.name == key }); i >= 0 {
 		return l.tls[i]

@@ -99,7 +99,7 @@ func (r record) add(f file) {
 	}
 }
 
-// write lets only root read the record, because one checksum covers a password.
+// write saves the record in a file that only root may read, because one of its checksums is that of a file with a password.
 func (r record) write(at paths) error {
 	text, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {

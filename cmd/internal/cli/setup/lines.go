@@ -75,7 +75,8 @@ func (b *broker) overridesAfterMove() string {
 	return strings.Join(append(others, "127.0.0.1:2147483647"), ",")
 }
 
-// loopbackTruststore returns the path of the store that also trusts the issuer. The broker cannot read /etc/kcoord.
+// loopbackTruststore returns the path of the broker's trust store that also trusts the certificates that kcoord issues. The file
+// is next to the broker's properties file, because the broker cannot read /etc/kcoord.
 func (b *broker) loopbackTruststore(l listener) string {
 	return filepath.Join(filepath.Dir(b.file.Name), "kcoord-"+strings.ToLower(l.name)+".truststore")
 }
@@ -96,8 +97,8 @@ func join[T any](all []T, separator string, text func(T) string) string {
 	return strings.Join(texts, separator)
 }
 
-// undoMove restores the values that the file's entries had before the broker moved to loopback. A later run of init thus derives
-// the same settings as the first. It reports whether any entry had its value from after the move.
+// undoMove changes the parsed properties file back to its values from before the broker's listeners moved to loopback. A later
+// run of kcoord init thus derives the same settings as the first. undoMove reports whether it had to change a value.
 func undoMove(file *config.PropertiesFile, lines []line) (hasMoved bool) {
 	withoutSpaces := func(text string) string { return strings.Join(strings.Fields(text), "") }
 	for _, l := range lines {

@@ -136,7 +136,7 @@ func (m Machine) user(ctx context.Context, name string) (*syscall.Credential, er
 	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
 }
 
-// nameOrID returns a name that kcoord can look up without a directory service, or else the user's id.
+// nameOrID returns the user's name if kcoord can look it up without a directory service. Otherwise it returns the numeric id.
 func nameOrID(name string, id uint32) string {
 	if _, err := user.Lookup(name); err == nil {
 		return name

@@ -22,7 +22,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// Options are the operator's part of a set-up.
+// Options are the choices that the operator passes to `kcoord init`.
 type Options struct {
 	Nodes      []string
 	Join       bool // the quorum exists
@@ -218,7 +218,8 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// Once the broker has moved to loopback, its file no longer shows what its clients use. For example, it has no TLS.
+	// Once the broker listens on loopback behind kcoord, its file no longer shows how clients connect. For example, its listeners
+	// have no TLS. So refuse to derive new settings for kcoord from that file.
 	lines := p.broker.lines(issuer)
 	if p.hasMoved && !slices.Equal(lines, p.record.Lines) {
 		return refuse(ownPortPage, "the listeners in %s have changed since the broker's move: edit kcoord's settings by hand, and copy a new certificate to %s",
@@ -406,7 +407,7 @@ func (p *Plan) command(text string, as *syscall.Credential, advice string, comma
 	}})
 }
 
-// packagedUnit is the broker's unit in the packages' drop-ins.
+// packagedUnit is the name of the broker's systemd unit that the drop-in files in kcoord's packages assume.
 const packagedUnit = "kafka.service"
 
 func (p *Plan) installDropIns(unit string) {

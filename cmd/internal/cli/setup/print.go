@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Print shows what init has derived, and its steps.
+// Print shows the settings that kcoord init has derived, and the steps that it will take.
 func (p *Plan) Print(w io.Writer) error {
 	role := "a voter"
 	if !p.node.isVoter() {

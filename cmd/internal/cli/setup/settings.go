@@ -101,8 +101,9 @@ func (n node) address(host string) string { return config.Address{Host: host, Po
 // nodeName is the alternative name with which certificates.sh marks a node's certificate.
 const nodeName = "urn:kcoord:node"
 
-// principals returns the principals that may act as nodes of the quorum. They cover machines that join later only if the
-// authority marks the certificates of nodes with nodeName, because it may have issued other certificates too.
+// principals returns the principals that may act as nodes of the quorum. They include machines that join later only if the
+// certificate authority marks the certificates of nodes with nodeName. Its signature alone is not enough, because it may have
+// issued other certificates too.
 func (n node) principals() (all []string) {
 	for _, host := range n.hosts {
 		all = append(all, principalOf(host))
@@ -183,8 +184,8 @@ func clientSettings(b *broker) []setting {
 	for _, l := range b.clients {
 		for _, v := range l.tls {
 			text := config.Reference(l.ownKey(v.name))
-			// The broker's trust store for this listener will also contain the issuer after the move to loopback. kcoord's port
-			// must not trust the issuer.
+			// After the broker has moved to loopback, its trust store for this listener will also contain the issuer, which signs
+			// certificates on behalf of clients. kcoord's own port must not trust that issuer.
 			switch isTrust := v.name == truststoreKey || v.name == trustedTextKey; {
 			case v.isFromVariable, isTrust && v.Key != v.name:
 				text = v.text

@@ -69,7 +69,8 @@ type refusals struct {
 	OldClients *int32 `yaml:"old_clients"` // that this node refuses
 }
 
-// findings describes the findings of all groups, except shared accidents. Attention has only the most urgent ones.
+// findings counts the groups that have findings, and gives the age of this result. It leaves out accidents in which one command
+// has changed several groups. The field Attention lists only the most urgent findings.
 type findings struct {
 	Groups int32 `yaml:"groups"`
 	AgeMs  int64 `yaml:"age_ms"`

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxHeight leaves two lines of a terminal's 24 for an error and the prompt.
+	// maxHeight limits the lines of the screen. A terminal has 24 lines, and two of them are left for an error and the prompt.
 	maxHeight    = 22
 	defaultWidth = 80
 	minWidth     = 40
@@ -169,7 +169,7 @@ func (s screen) wrap(text string) []string {
 	return strings.Split(cli.WrapIndented(text, s.width()), "\n")
 }
 
-// height counts the lines that the terminal shows. It breaks the long ones.
+// height returns how many rows the lines take in the terminal, which wraps long lines.
 func (s screen) height(lines []string) (n int) {
 	for _, line := range lines {
 		n += 1 + max(utf8.RuneCountInString(line)-1, 0)/s.width()

@@ -24,8 +24,8 @@ import (
 
 const (
 	waitInterval = time.Second
-	// steadyRounds is the number of consecutive rounds that must agree. A dead voter counts as silent only after five
-	// seconds, and a broker still looks healthy just after its shutdown has begun.
+	// steadyRounds is the number of consecutive rounds that must have the same result. One round is not enough: a dead voter
+	// counts as silent only after five seconds, and a broker still looks healthy just after its shutdown has begun.
 	steadyRounds = 6
 	// minTimeout leaves time for these rounds.
 	minTimeout = 10 * time.Second

@@ -129,8 +129,8 @@ func printTxnPlan(a *cli.AdminFlags, plan *adminpb.AbortPlan, action string) err
 // sentenceLines puts each sentence of a text on its own line.
 func sentenceLines(text string) string { return strings.ReplaceAll(table.Plain(text), ". ", ".\n") }
 
-// recordRows returns the topic, the number and the first offset of each partition in a plan. The offset is empty if no broker
-// has shown records there.
+// recordRows returns a table row for each partition in a plan: the topic, the partition number, and the offset of the
+// transaction's first record. The offset is empty if no broker has reported records of the transaction there.
 func recordRows(plan *adminpb.AbortPlan) (rows [][]string) {
 	starts := map[entity.TopicPartition]string{}
 	for _, r := range plan.GetRecords() {

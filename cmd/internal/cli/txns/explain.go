@@ -55,8 +55,8 @@ func (e *explainCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// isUnknownID reports whether an error means that kcoord has neither the transactional id nor its history. The error may also say
-// that the broker owns the id, because the broker may own all ids that kcoord does not know.
+// isUnknownID reports whether an error means that kcoord has neither the transactional id nor its history. That includes the
+// error which says that the broker owns the id, because kcoord may give this answer for any id that it does not know.
 func isUnknownID(err error) bool {
 	return status.Code(err) == codes.NotFound || status.Code(err) == codes.FailedPrecondition
 }

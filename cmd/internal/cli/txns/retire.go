@@ -76,7 +76,8 @@ func (c *retireCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// selectIDs returns the ids of both owners that match a pattern.
+// selectIDs returns the transactional ids that match one of the command's patterns. It searches both kcoord's ids and the
+// broker's.
 func (c *retireCommand) selectIDs(ctx context.Context, api cli.API) (ids []string, _ error) {
 	selector, err := cli.NewSelector(c.Patterns)
 	if err != nil {
@@ -100,7 +101,8 @@ func (c *retireCommand) selectIDs(ctx context.Context, api cli.API) (ids []strin
 
 type retirementCall func(context.Context, *adminpb.RetirementRequest, ...grpc.CallOption) (*adminpb.RetirementResponse, error)
 
-// callInParts returns the answers so far, even after an error.
+// callInParts splits the transactional ids over several calls, and shows a progress bar. After an error, it still returns the
+// answers of the earlier calls.
 func callInParts(ctx context.Context, call retirementCall, ids []string, since *int64, doing string) (all []*adminpb.Retirement, _ error) {
 	const idsPerCall = 128
 	bar := cli.NewProgressBar(os.Stderr)
@@ -185,7 +187,7 @@ func idsWith(all []*adminpb.Retirement, s coordinator.MoveStatus) (ids []string)
 
 func countIDs(ids []string) string { return table.Count(int64(len(ids)), "transactional id") }
 
-// refuseRetirement returns nil if there are no ids.
+// refuseRetirement returns an error that lists the transactional ids that were not retired, or nil if ids is empty.
 func refuseRetirement(ids []string) error {
 	if len(ids) == 0 {
 		return nil

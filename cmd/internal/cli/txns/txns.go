@@ -102,8 +102,8 @@ func warnOfFailedMoves(all []*adminpb.ListedTransaction) error {
 	return nil
 }
 
-// warnOfUnknownBypasses warns if kcoord cannot tell whether producers bypass it. It prints nothing if the list of the broker's
-// ids has its own warning.
+// warnOfUnknownBypasses warns if kcoord cannot tell whether producers bypass it. It prints nothing if kcoord has also failed to
+// list the broker's transactional ids, because that failure has its own warning.
 func warnOfUnknownBypasses(resp *adminpb.ListTransactionsResponse) error {
 	if resp.GetBypassUnknown() == "" || resp.GetBrokerUnknown() != "" {
 		return nil

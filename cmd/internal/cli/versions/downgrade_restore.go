@@ -79,8 +79,8 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 	return nil
 }
 
-// hasOnlyOldTxns reports whether a single node keeps its own log in the undo, but gets deleted transactional ids back. Those ids
-// need the same checks as after a restore.
+// hasOnlyOldTxns reports whether undoing a downgrade on a single node keeps the node's current log, and only brings back deleted
+// transactional ids. Those ids need the same checks as after a restore.
 func hasOnlyOldTxns(undo *datafolder.Undo) bool {
 	return undo.HasOldTxns && undo.Unusable == nil && undo.LastEntry.Index == 0
 }

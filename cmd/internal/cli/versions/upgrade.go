@@ -65,7 +65,8 @@ func (u *UpgradeCommand) printUpgradePlan(plan *adminpb.UpgradeResponse) error {
 	return u.PrintNote(text + "Stored records do not change. Older releases of Kafka may not read new ones.\n" + undoOf(plan))
 }
 
-// undoOf says how far the upgrade can be undone. A downgrade lowers each feature only to the default of its version.
+// undoOf returns a text that tells the user how to undo an upgrade, and which features would stay raised. A downgrade lowers each
+// feature only to its default level in the target version.
 func undoOf(plan *adminpb.UpgradeResponse) string {
 	if plan.GetFrom() == plan.GetTo() {
 		return "This upgrade only raises features, so kcoord downgrade cannot undo it."

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/net/localuser"
 )
 
-// SharedPort is the port of a listener with sidecar.takes.port. The broker listens on it until the broker moves to the listener's
-// upstream address.
+// SharedPort is a port that a sidecar takes over from its broker (sidecar.takes.port). The broker keeps listening on the port
+// until it is reconfigured to listen on the listener's upstream address.
 type SharedPort struct {
 	l        config.Listener
 	upstream string
@@ -74,8 +74,8 @@ func otherUserAt(address string, cause error) error {
 	return fmt.Errorf("%s: %w: stop the process that listens there, or correct sidecar.broker.user", address, cause)
 }
 
-// probe returns the error in the argument mistake if the broker's socket answers to the protocol of wrong, but not to that of
-// right.
+// probe tests which security protocol the broker's socket speaks. It returns the argument mistake if the socket answers with the
+// settings in wrong, but not with those in right. Otherwise it returns nil.
 func (p *SharedPort) probe(ctx context.Context, s localuser.Socket, address string, right, wrong config.Upstream, mistake error) error {
 	if right.Protocol == wrong.Protocol {
 		return nil

@@ -132,7 +132,7 @@ func assemble(parts map[string]string, now time.Time) (time.Time, error) {
 	return z.instant(time.Date(date.Year(), date.Month(), date.Day(), hour, minute, second, nanoseconds(parts["fraction"]), time.UTC))
 }
 
-// mayBeRange reports whether the text after a time is more likely the end of a range than a zone.
+// mayBeRange reports whether the text after a time is more likely the end of a range, as in "Sep 1-3", than a time zone.
 func mayBeRange(parts map[string]string) bool {
 	zone, isAttached := parts["zone"], parts["gap"] == ""
 	switch {

@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// markShard has one record for each Marker that has counted a save. Kafka's clients never see it.
+// markShard is the shard that holds the backup counts. It has one record for each Marker that has counted a backup. Kafka's
+// clients never see this shard.
 const markShard = upgrade.LedgerShard - 16
 
 // markPrefix begins the key of each mark. It matches no type of Kafka's records, so indexes assign the marks to no group or
@@ -33,7 +34,7 @@ type Marker struct {
 	durable *wait.Durable[storage.Offset]
 }
 
-// NewMarker returns a marker that writes nothing before its first Mark.
+// NewMarker returns a Marker. The Marker writes nothing to the backend before the first call of Mark.
 func NewMarker(b storage.Backend) *Marker {
 	return &Marker{backend: b, key: []byte(markPrefix + rand.Text())}
 }

@@ -18,7 +18,8 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// check returns kcoord's own version after a request, or the reasons against the request.
+// check examines a request to change features. It returns the version that kcoord itself would have afterwards. If the request
+// must be refused, the result refusal gives the reasons.
 func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, refusal string, err error) {
 	now := g.own.Finalized().Target()
 	part, avoided := ownPart(now, r)
@@ -111,7 +112,8 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 
 const producersRemedy = "Go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + rollback.RetireIDs + "."
 
-// producerObstacle returns nil if there are no ids.
+// producerObstacle returns the obstacle that the producers of these transactional ids pose to a downgrade, because of transaction
+// version 2. It returns nil if there are no ids.
 func producerObstacle(ids []string, verb string) []features.Obstacle {
 	if len(ids) == 0 {
 		return nil

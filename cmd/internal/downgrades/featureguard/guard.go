@@ -1,5 +1,5 @@
-// Package featureguard checks a change of the cluster's features, and lets kcoord's own records follow it. Package
-// features describes the steps. A Monitor reports the downgrades that have bypassed this check.
+// Package featureguard checks a change of the cluster's feature levels, and then changes the version of kcoord's own records to
+// match. Package features describes the steps. A Monitor reports the downgrades that have bypassed this check.
 package featureguard
 
 import (
@@ -45,12 +45,13 @@ type Brokers interface {
 const (
 	// pollInterval is how often the guard checks a pending request, or a rewrite that delays a request.
 	pollInterval = 250 * time.Millisecond
-	// maxPending is how long the cluster must show other levels before a pending request counts as lost. By default, a
-	// broker gives up on the controller after a minute.
+	// maxPending is how long the guard waits for the cluster to show the requested levels. After that, it drops the pending
+	// request. By default, a broker stops waiting for the controller after a minute.
 	maxPending = 90 * time.Second
 )
 
-// Guard serves one coordinator. At most one request is pending, and others wait for it.
+// Guard checks the changes of features for one coordinator. At most one UpdateFeatures request is pending at a time, and other
+// requests wait for it.
 type Guard struct {
 	own     Versions
 	brokers Brokers
@@ -59,7 +60,7 @@ type Guard struct {
 	refused atomic.Pointer[features.Refusal] // the result of the latest check, if it has found obstacles
 }
 
-// New returns a guard. Call Run, which completes a request if its client has gone.
+// New returns a Guard. The caller must call Run, which finishes pending requests whose clients have disconnected.
 func New(own Versions, brokers Brokers, log zerolog.Logger) *Guard {
 	return &Guard{own: own, brokers: brokers, log: log, busy: make(chan struct{}, 1)}
 }
@@ -108,8 +109,8 @@ func (g *Guard) lock(ctx context.Context) error {
 
 func (g *Guard) unlock() { <-g.busy }
 
-// begin waits for earlier changes, and checks a request. If the request also changes kcoord's own version, begin stores it as
-// pending.
+// begin waits for earlier changes of features, and then checks a request. If the request would also change the version of
+// kcoord's own records, begin stores it as pending.
 func (g *Guard) begin(ctx context.Context, r features.Request, isDryRun bool) (refusal string, err error) {
 	if earlier := g.lockAfterEarlier(ctx, r); earlier != "" {
 		return "Nothing was changed, because " + earlier, nil
@@ -122,8 +123,8 @@ func (g *Guard) begin(ctx context.Context, r features.Request, isDryRun bool) (r
 	return "", g.own.SetPending(&r)
 }
 
-// lockAfterEarlier takes the lock once the earlier changes have ended. If ctx ends first, it returns a description of a change
-// that is still running.
+// lockAfterEarlier waits until earlier changes of features have ended, takes the lock, and returns "". If ctx ends first, it does
+// not take the lock, and returns a description of the change that is still running.
 func (g *Guard) lockAfterEarlier(ctx context.Context, r features.Request) (earlier string) {
 	earlier = "kcoord is busy with another change of features. Try again."
 	for g.lock(ctx) == nil {
@@ -138,7 +139,7 @@ func (g *Guard) lockAfterEarlier(ctx context.Context, r features.Request) (earli
 	return earlier
 }
 
-// earlierChange describes the change that a request must wait for, or returns "".
+// earlierChange returns a message for the operator if r must wait for an earlier change of features. Otherwise it returns "".
 func (g *Guard) earlierChange(r features.Request) string {
 	if p := g.own.Pending(); p != nil && !slices.Equal(p.Updates, r.Updates) {
 		return fmt.Sprintf("kcoord does not know yet whether the cluster has accepted %s. Try again in %.0f seconds.", describe(*p), maxPending.Seconds())
@@ -185,7 +186,7 @@ func (g *Guard) changeOwn(ctx context.Context, r features.Request) error {
 	return err
 }
 
-// drop ends a request if it is pending.
+// drop discards a request if it is still pending.
 func (g *Guard) drop(r features.Request) error {
 	if p := g.own.Pending(); p == nil || !slices.Equal(p.Updates, r.Updates) {
 		return nil

@@ -56,7 +56,8 @@ func NewMonitor(own Coordinator, cluster func() *kmsg.ApiVersionsResponse, log z
 	return &Monitor{own: own, cluster: cluster, log: log, warned: map[string]bool{}}
 }
 
-// Needs returns the latest result for each feature, or nil if kcoord cannot tell.
+// Needs returns the result of the latest comparison between kcoord and the cluster, with one entry for each feature. It returns
+// nil if kcoord cannot tell.
 func (m *Monitor) Needs() []features.Need {
 	if needs := m.needs.Load(); needs != nil {
 		return *needs
@@ -84,8 +85,8 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// noteLevels reports whether the cluster has lowered a level below kcoord's own since the last call. It logs that even if
-// nothing of kcoord is affected, because the brokers' own clients may be.
+// noteLevels reports whether the cluster has lowered a feature level below kcoord's own level since the last call. It logs a
+// warning even if none of kcoord's groups or transactional ids is affected, because the brokers' own clients may be affected.
 func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool) {
 	for _, f := range []mv.Feature{mv.GroupVersion, mv.TransactionVersion} {
 		before, level := m.levels[f], features.Level(cluster, f.String())
@@ -93,8 +94,8 @@ func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool
 		if level >= before {
 			continue
 		}
-		// A request through kcoord stays pending until kcoord has changed its own level. So read the pending request first, and
-		// the level second.
+		// If a downgrade was requested through kcoord, the request stays pending until kcoord has lowered its own level. Read the
+		// pending request first and the level second, so that one of the two shows such a downgrade.
 		pending := m.own.Pending()
 		if pending != nil && pending.IsShownBy(cluster) || m.own.Finalized().Levels[f] <= level {
 			continue
@@ -134,7 +135,8 @@ func (m *Monitor) compare(ctx context.Context, cluster *kmsg.ApiVersionsResponse
 	if err != nil {
 		return nil, err
 	}
-	// Kafka also serves transaction version 2 at level 1. Producers choose it only after they have seen level 2.
+	// Kafka accepts the requests of transaction version 2 even at the feature level transaction.version=1. But producers send
+	// them only after they have seen level 2.
 	var ids []string
 	if features.Level(cluster, mv.TransactionVersion.String()) == 0 {
 		if ids, err = m.own.IDsOfVersion2(ctx); err != nil {

@@ -10,7 +10,8 @@ import (
 
 // Scope is the setting features.scope.
 type Scope interface {
-	// MeansCluster is described in features.Guard. Its argument is the default that is stored with kcoord's data.
+	// MeansCluster reports whether ApiVersions and UpdateFeatures concern the whole cluster, and not only kcoord's records. Its
+	// argument is the default that is stored with kcoord's data.
 	MeansCluster(prefersCluster bool) bool
 }
 

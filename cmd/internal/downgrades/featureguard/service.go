@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/features"
 )
 
-// Options are the sources of a Service during one term.
+// Options are the parts that a Service uses while this process coordinates. In a quorum, they are valid for one term.
 type Options struct {
 	Node    *coordinator.Node
 	Brokers cluster.Sender
@@ -28,8 +28,8 @@ type Service struct {
 	monitor atomic.Pointer[Monitor]
 }
 
-// Start serves a coordinator until stop is called. Call it regardless of features.scope, because other nodes may have another
-// scope, and a request may be pending from an earlier start.
+// Start runs the Service for a coordinator until stop is called. Call it whatever the setting features.scope says, because other
+// nodes may have another value, and a request may be pending from before a restart.
 func (s *Service) Start(o Options) (stop func()) {
 	own := ownNode{o.Node.Versions, o.Node}
 	guard := New(own, clusterBrokers{cluster.New(o.Brokers)}, o.Log)

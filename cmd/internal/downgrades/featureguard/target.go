@@ -24,8 +24,8 @@ func versionOf(level int16) mv.Version {
 // isServed reports whether kcoord's own coordinator depends on a feature.
 func isServed(f mv.Feature) bool { return f == mv.TransactionVersion || f == mv.GroupVersion }
 
-// ownTarget returns kcoord's version after a request. kcoord may be ahead of the cluster or behind it, so a level only
-// moves in the direction of its update.
+// ownTarget returns kcoord's version and feature levels after a request. kcoord's levels may be above or below the cluster's. So
+// an upgrade only raises a level, and a downgrade only lowers one.
 func ownTarget(now mv.Target, r features.Request) mv.Target {
 	version, levels := now.Version, now.Levels
 	for _, u := range r.Updates {
@@ -57,7 +57,8 @@ func ownPart(now mv.Target, r features.Request) (part features.Request, avoided 
 	return r, avoided
 }
 
-// withVersion returns the target for a version. An upgrade raises the features that kcoord does not serve to their defaults.
+// withVersion returns the target for a version. In an upgrade, each feature that kcoord's own coordinator does not depend on
+// rises to at least its default for that version.
 func withVersion(now mv.Target, version mv.Version, levels mv.Levels) mv.Target {
 	for _, f := range mv.Features() {
 		if !isServed(f) && version > now.Version {

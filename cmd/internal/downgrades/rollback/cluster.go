@@ -73,11 +73,12 @@ func (s *Survey) openFollowers(ctx context.Context, brokers *cluster.Client, log
 // debuggingReplica is the replica id of Kafka's own tools. Followers answer it, and it needs only the rights of a consumer.
 const debuggingReplica = -2
 
-// followerFetch is the version of Fetch for followers. They refuse versions before 11. From version 15 on, the replica id is
-// in another field.
+// followerFetch is the version of the Fetch requests that are sent to follower replicas. Followers refuse versions before 11.
+// From version 15 on, the replica id is in another field.
 const followerFetch = 12
 
-// follower implements topiclog.Brokers. It sends the requests for the leader to one follower.
+// follower implements topiclog.Brokers. It redirects the requests that are meant for a partition's leader to one of its
+// followers.
 type follower struct {
 	brokers *cluster.Client
 	node    int32

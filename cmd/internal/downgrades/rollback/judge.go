@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/txnlog"
 )
 
-// judge decides what a release does with single records.
+// judge predicts how a given Kafka release would handle each record of a coordinator's log.
 type judge struct {
 	last     mv.Version // of the release
 	reader   mv.Reader
@@ -16,8 +16,9 @@ type judge struct {
 	scratch  []byte
 	readings map[layout]reading
 
-	// writesVersion0 means that a release since 4.0 runs at transaction.version 0. It keeps an id's
-	// clientTransactionVersion in memory, but cannot write it. So each request for the id fails.
+	// writesVersion0 means that the release is Kafka 4.0 or later, and runs at transaction.version 0. Such a broker keeps the
+	// clientTransactionVersion of a transactional id in memory, but cannot write that field. So each request for that
+	// transactional id fails.
 	writesVersion0 bool
 }
 
@@ -26,7 +27,7 @@ func newJudge(to mv.Target) *judge {
 	return &judge{last, mv.ReaderOf(to.Release), mv.NewRewriter(to), make([]byte, 0, 1<<16), map[layout]reading{}, false}
 }
 
-// reading is what the release's reader does with a record.
+// reading is the outcome when the Kafka release under test reads a record.
 type reading struct {
 	outcome  mv.Outcome
 	isTooNew bool // the release knows the type, but not the version of the value
@@ -98,7 +99,8 @@ func (j *judge) read(log mv.Log, r *recordbatch.Record, rewritten mv.Result) rea
 	return found
 }
 
-// maxLayouts is far more than Kafka has. A topic with foreign records can have any number.
+// maxLayouts limits the cache judge.readings. Kafka's own records have far fewer layouts, but a topic with foreign records can
+// have any number of them.
 const maxLayouts = 1000
 
 // clientVersion returns the transaction version in the record of a transactional id, and 0 for all other records.

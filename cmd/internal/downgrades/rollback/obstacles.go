@@ -31,11 +31,11 @@ var remedies = map[Effect]string{
 	idsTooNew:          "Go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + giveBackIDs + ". " + RetireIDs + ".",
 }
 
-// Obstacles reads the records of the brokers' coordinators, and says what a change of the cluster's features would lose
-// or stop. Without results and without an error, the change is safe.
+// Obstacles checks a change of the cluster's features against the records of the brokers' coordinators. It returns the data that
+// would be lost, and the clients that would stop working. The change is safe if it returns neither obstacles nor an error.
 //
-// The brokers keep running their release. If metadata.version goes back to an older release, the records must also suit
-// that release. Obstacles sends no request if the change cannot affect the records.
+// The change does not affect which release the brokers run. But if metadata.version goes back to that of an older release, the
+// records must also suit the older release. Obstacles sends no request if the change cannot affect the records.
 func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target) ([]features.Obstacle, error) {
 	turnsOff := func(f mv.Feature) bool { return from.Levels[f] > 0 && to.Levels[f] == 0 }
 	// A version that kcoord does not know is newer than all others.
@@ -57,11 +57,13 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 	}
 	s := NewSurvey(target)
 	if turnsOff(mv.TransactionVersion) {
-		// An id whose record is too new to decode may have used any version.
+		// If the record of a transactional id is too new to decode, the id may have used any transaction version. So count it
+		// too.
 		s.judge.writesVersion0, reads[mv.TransactionsLog], caused = true, true, append(caused, idsTooNew, idsLoseData)
 	}
-	// A follower differs from its leader only in superseded records. Such records can stop the load of a partition only in a
-	// release without KIP-915.
+	// A follower replica may still have superseded records that its leader has compacted away. Otherwise the two are equal. Such
+	// records can keep a broker from loading the partition only in a release without KIP-915. For other releases, the followers
+	// need not be read.
 	s.skipsFollowers = target.Release.Tolerates()
 
 	for _, log := range Logs {

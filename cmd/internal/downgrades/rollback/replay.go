@@ -109,8 +109,8 @@ func (p *Replay) endTransaction(marker storage.Txn) {
 	}
 }
 
-// Finish counts the latest record of each key, including the records of open transactions. It returns the groups or transactional
-// ids in the partition.
+// Finish ends the replay. It evaluates the latest record of each key, and the records of open transactions. It returns the groups
+// or transactional ids in the partition.
 func (p *Replay) Finish() []string {
 	latest := slices.Collect(maps.Values(p.current))
 	for _, records := range p.pending {

@@ -71,7 +71,7 @@ type Loss struct {
 	key tallyKey
 }
 
-// StopsLoad reports whether the records stop the load of their partitions.
+// StopsLoad reports whether these records would keep the older Kafka release from loading their partitions.
 func (l *Loss) StopsLoad() bool { return stopsLoad(l.key.outcome) }
 
 // IsWhole reports whether the loss concerns whole records, and not a field.

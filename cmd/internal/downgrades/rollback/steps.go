@@ -9,7 +9,8 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// firstTolerant is the oldest published release with KIP-915. The patch releases of 3.0 to 3.3 with it never appeared.
+// firstTolerant is the oldest published Kafka release that implements KIP-915. The patch releases of 3.0 to 3.3 that would have
+// included it were never published.
 var firstTolerant, _ = mv.ParseTarget("3.4.1")
 
 // steps returns what the operator must do next. Kafka lowers a feature even if that stops clients. So a step that lowers a
@@ -45,7 +46,8 @@ func (s *Survey) clientSteps() (steps []string) {
 	if s.from == 0 || s.highest(mv.TransactionVersion) > 0 {
 		return steps
 	}
-	// Only a transaction of the older protocol resets an id's clientTransactionVersion, and only level 1 allows that.
+	// An id's clientTransactionVersion is reset only when its producer runs a transaction with the older protocol. That is
+	// possible only at transaction.version=1.
 	level, hasIDs := s.levels[mv.TransactionVersion], s.affected[idsTooNew] != nil
 	switch {
 	case level > 1:
@@ -63,7 +65,8 @@ func (s *Survey) clientSteps() (steps []string) {
 	return steps
 }
 
-// runFeatures returns a step that begins with a call of kafka-features.
+// runFeatures returns an instruction for the operator to run kafka-features.sh. The argument rest has the remaining arguments and
+// the rest of the sentence.
 func (s *Survey) runFeatures(rest string) string {
 	flags := []string{"--bootstrap-server", cmp.Or(s.Bootstrap, "BROKER")}
 	if s.CommandConfig != "" {

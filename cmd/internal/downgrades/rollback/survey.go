@@ -65,7 +65,7 @@ type tallyKey struct {
 	isIgnored bool
 }
 
-// tally counts one kind of loss in records of one type.
+// tally counts the records of one type that have the same kind of data loss in the downgrade.
 type tally struct {
 	Loss
 	byEntity map[string]*EntityRecords
@@ -94,7 +94,7 @@ func prefixOf(b []byte) int16 {
 	return int16(binary.BigEndian.Uint16(b))
 }
 
-// count adds a stored record. It counts as superseded until countLatest sees it.
+// count adds a stored record to the survey's totals. The record counts as superseded, unless countLatest is later called for it.
 func (s *Survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Record) {
 	s.Records++
 	if !rec.isTombstone {

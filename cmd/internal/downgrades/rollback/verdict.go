@@ -19,8 +19,8 @@ const (
 	Safe       Verdict = "safe"    // after the report's steps, if it has any
 )
 
-// NoteFeatures takes the finalized levels of the cluster from the response of a broker. If the source does not show them,
-// the caller must call NoteUnchecked instead.
+// NoteFeatures reads the cluster's finalized feature levels from a broker's ApiVersions response. If no such response is
+// available, the caller must call NoteUnchecked instead.
 func (s *Survey) NoteFeatures(versions *kmsg.ApiVersionsResponse) {
 	for _, finalized := range versions.FinalizedFeatures {
 		level := finalized.MaxVersionLevel

@@ -121,7 +121,7 @@ func formatPartitions(changes []*adminpb.OffsetMove) string {
 	return strings.Join(topics, "; ")
 }
 
-// FormatLate describes the members that a rebalance has removed.
+// FormatLate says how many members a rebalance has removed because they did not join in time.
 func FormatLate(r *adminpb.Rebalance) string {
 	return table.Count(int64(r.GetLateMembers()), "member") + " that did not join in time"
 }

@@ -16,7 +16,8 @@ const maxUnfolded = 3
 // IsHealthy reports whether nothing needs attention.
 func (n *nowView) IsHealthy() bool { return health.IsHealthy(n.Status) }
 
-// Findings shows the status of the server: what needs attention, and what is unknown. The page has no rules of its own.
+// Findings returns the entries of the server's status: the problems that need attention, and the parts whose state is unknown.
+// Only the server decides what counts as a problem.
 func (n *nowView) Findings() []finding {
 	var ofKcoord, shared, ofGroups, ofTxns []finding
 	for _, p := range n.Status.GetAttention() {

@@ -33,7 +33,8 @@ func (e event) IsUndoable() bool {
 
 func (e event) isUnmovedCure() bool { return e.origin() == history.Cured && len(e.GetChanges()) == 0 }
 
-// repairs has the words for the changes that the API calls a reset, although they bring offsets back.
+// repairs has the labels and headlines for changes that restore earlier offsets, such as an undo. The API calls all of them a
+// reset.
 var repairs = map[history.Origin]struct{ label, headline string }{
 	history.Undone:        {"undo", "A change of offsets was undone"},
 	history.GroupRestored: {"restore", "The group was restored"},
@@ -157,8 +158,8 @@ func (e event) What() string {
 	return strings.Join(parts, " ")
 }
 
-// effect describes how the event has changed the offsets. A move of the group between kcoord and the broker keeps them, although
-// the event stores only kcoord's side of each offset.
+// effect describes how the event has changed the offsets. A move of the group between kcoord and the broker changes none. It
+// needs its own text, because its event shows only how the offsets appeared in kcoord or disappeared from it.
 func (e event) effect() string {
 	offsets := count(len(e.GetChanges()), "offset")
 	switch {

@@ -10,7 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// maxEntries limits the view Events. It has no pages, so that a rare event is never behind many frequent ones.
+// maxEntries limits the entries in the web view "Events". That view is not paginated, so that many frequent events cannot push a
+// rare one to a later page.
 const maxEntries = 60
 
 // feedView shows the recent events of all groups.

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// finding is a sentence about a problem. If it has a noun, it reads: Noun Name Text.
+// finding is a sentence about a problem. If Noun is set, the sentence consists of Noun, Name and Text, in this order.
 type finding struct {
 	Key              string // identifies it among the others while its text changes
 	Tone             string // the class that gives it its color: "bad" or "warn"

@@ -76,7 +76,7 @@ func loadGroup(ctx context.Context, v *view) any {
 		earlier, progress *adminpb.ListGroupEventsResponse
 		lag               *adminpb.ListGroupLagResponse
 	)
-	// The call with offsets waits for the broker, which may be down.
+	// Describe the group twice, with and without offsets. The call with offsets waits for the broker, which may be down.
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true})
 	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true, Findings: true})
 	fetchMemberChecks(ctx, v, &g.refused, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
@@ -101,7 +101,8 @@ func loadGroup(ctx context.Context, v *view) any {
 	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
 		g.Undo = g.loadUndo(ctx, change[0])
 	}
-	// The lines begin with the last sample before the range, unless a change has superseded it.
+	// The chart's lines begin with the last sample before the time range. Leave that sample out if the offsets were changed
+	// between the sample and the start of the range.
 	if start := earlier.GetEvents(); len(start) > 0 {
 		isSuperseded := len(change) > 0 && start[0].GetAtMs() <= change[0].GetAtMs() && change[0].GetAtMs() < since
 		if !isSuperseded {
@@ -119,8 +120,8 @@ func loadGroup(ctx context.Context, v *view) any {
 	return g
 }
 
-// eventsSince merges two lists, and returns the latest events since a time, oldest first. It filters only the list changes by
-// that time, so the list members must not contain earlier events.
+// eventsSince merges a group's offset changes and member events. It returns the latest events since a time, oldest first. The
+// caller must already have removed earlier events from members, because only changes is filtered by that time.
 func eventsSince(since int64, changes, members *adminpb.ListGroupEventsResponse) (events []*adminpb.GroupEvent, isTruncated bool) {
 	events = slices.DeleteFunc(slices.Clone(changes.GetEvents()), func(e *adminpb.GroupEvent) bool { return e.GetAtMs() < since })
 	mayLackChanges := changes.GetTruncated() && len(events) == len(changes.GetEvents()) // the list begins within the range

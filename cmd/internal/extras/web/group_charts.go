@@ -56,7 +56,8 @@ func (g *groupView) draw(lag *adminpb.ListGroupLagResponse, exact, samples []*ad
 	return c
 }
 
-// axis returns the chosen range of time. If the visitor has chosen none, a short history gets the whole width.
+// axis returns the time axis for the range that the visitor has chosen. If the visitor has chosen none and the history is short,
+// the axis is shortened so that the history fills the chart.
 func (g *groupView) axis(lag []*adminpb.LagPoint, events []*adminpb.GroupEvent) chart.Axis {
 	now := g.Now.UnixMilli()
 	axis := chart.Axis{From: now - g.Range.Length.Milliseconds(), To: now, Zone: g.Zone}
@@ -86,7 +87,8 @@ func lagLine(points []*adminpb.LagPoint, inSeconds bool) chart.Line {
 // maxLines is the number of colors for lines.
 const maxLines = 6
 
-// offsetLines returns a line for each partition. If these are too many, a line is the sum of a topic, or of all topics.
+// offsetLines returns the lines of the offsets chart, one for each partition. If there are too many partitions, each line shows
+// the sum of a topic's offsets, or one line shows the sum of all.
 func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) []chart.Line {
 	now := &adminpb.GroupEvent{AtMs: axis.To, Kind: "progress"}
 	for _, o := range g.Group.GetOffsets() {
@@ -160,7 +162,8 @@ func movesAsSamples(events []*adminpb.GroupEvent) []*adminpb.GroupEvent {
 	return events
 }
 
-// legend returns the names of lines. Of several partitions of a topic, only the first has the topic's name.
+// legend returns the label of each line. If consecutive lines are partitions of the same topic, only the first label includes the
+// topic's name.
 func legend(lines []chart.Line) (names []string) {
 	previous := ""
 	for _, line := range lines {

@@ -65,7 +65,8 @@ func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) (lanes 
 // classicMemberID matches the id of a member of a classic group: its client id or its instance id, and a UUID.
 var classicMemberID = regexp.MustCompile(`(?s)^(.*)-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// clientIDs returns a function that finds the client id of a member, or "". A rebalance names the client of only one member.
+// clientIDs returns a function that maps a member id to its client id, or to "" if that is unknown. It combines several sources,
+// because the event of a rebalance has the client id of only one member.
 func (g *groupView) clientIDs(events []*adminpb.GroupEvent) func(member string) string {
 	prefix := func(member string) string {
 		if m := classicMemberID.FindStringSubmatch(member); m != nil {

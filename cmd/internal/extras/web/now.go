@@ -72,8 +72,8 @@ func (p *Page) loadNow(ctx context.Context, v *view) any {
 	return n
 }
 
-// describeStatus returns the call that reads the status. If the view can wait, the call ignores the view's timeout, because even
-// a late status explains why the other parts are missing.
+// describeStatus returns the function that reads the status. If v.canWait is set, that function ignores the view's timeout. A
+// status that arrives late is still useful, because it explains why the other parts of the view are missing.
 func (p *Page) describeStatus(v *view) func(context.Context, *adminpb.DescribeStatusRequest, ...grpc.CallOption) (*adminpb.DescribeStatusResponse, error) {
 	return func(ctx context.Context, _ *adminpb.DescribeStatusRequest, _ ...grpc.CallOption) (*adminpb.DescribeStatusResponse, error) {
 		if v.canWait {
@@ -102,7 +102,7 @@ func oneOf(choices []string, value string) string {
 // IsFiltered reports whether the visitor has chosen a state, an owner or a topic.
 func (n *nowView) IsFiltered() bool { return n.State+n.Owner+n.Topic != "" }
 
-// LacksGroups reports whether the survey may lack groups of the broker.
+// LacksGroups reports whether the list of groups may be missing some of the broker's groups.
 func (n *nowView) LacksGroups() bool {
 	return n.Survey.GetBrokerPending() || n.Survey.GetBrokerUnknown() != ""
 }
@@ -113,7 +113,7 @@ func (n *nowView) LacksLag() bool {
 	return n.LacksGroups() || s.GetLagPending() || s.GetTotals().GetUnjudgedGroups() > 0 || s.GetEndsUnknown()+s.GetOffsetsUnknown() != ""
 }
 
-// RefusedGroups returns the number of groups with refusals in the view Transactions.
+// RefusedGroups returns the number of groups with refused commits. The view Transactions lists these groups.
 func (n *nowView) RefusedGroups() int {
 	return len(n.Refused.GetChecks()) + len(n.Refused.GetStaleMembers())
 }

@@ -25,7 +25,7 @@ type lagSum struct {
 	lag.Sum
 }
 
-// add adds a partition. The flag says whether the ends of some partitions are unknown.
+// add adds a partition to the sum. areEndsUnknown means that the end offsets of some partitions could not be read.
 func (s *lagSum) add(o *adminpb.PartitionOffset, areEndsUnknown bool) {
 	s.Partitions++
 	hasRecordsButNoLag := o.Lag == nil && o.GetEndOffset() > o.GetStartOffset()

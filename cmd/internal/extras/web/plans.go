@@ -19,7 +19,8 @@ const (
 	planWait = 200 * time.Millisecond
 	// planBackoff is the time after which a failed plan is tried again.
 	planBackoff = 10 * time.Second
-	// An open view plans again after a pause of pauseFactor times the duration of its plan.
+	// While a page stays open, its plan is computed again and again. The pause in between is pauseFactor times as long as the
+	// last computation took.
 	pauseFactor = 10
 	// planGrace is how long a view may still show the previous plan while the next one runs. It starts when the pause between the
 	// two plans ends.
@@ -55,7 +56,7 @@ type planState struct {
 
 func (s *planState) isRunning() bool { return s.Result == nil && s.Error == "" }
 
-// nextDue returns when the plan after a finished one may begin.
+// nextDue returns the earliest time at which a finished plan may be computed again.
 func (s *planState) nextDue() time.Time {
 	if s.Error != "" {
 		return s.Began.Add(s.took + planBackoff)
@@ -63,7 +64,7 @@ func (s *planState) nextDue() time.Time {
 	return s.Began.Add((1 + pauseFactor) * s.took)
 }
 
-// isRecent reports whether a view may show a finished plan instead of the progress of the next one.
+// isRecent reports whether a finished plan is new enough to stay on the page while its replacement is computed.
 func (s *planState) isRecent() bool {
 	return s != nil && s.Result != nil && time.Since(s.nextDue()) < 2*s.took+planGrace
 }
@@ -74,8 +75,8 @@ func newPlans() *plans {
 	return p
 }
 
-// get returns the state of a plan. It starts one if necessary, with the credentials of ctx. For a new visit it discards a
-// finished plan, because the records may have changed since.
+// get returns the state of a plan. If necessary, it starts to compute the plan, with the credentials of ctx. If a visitor has
+// just opened the page (isNewVisit), get discards a finished plan, because the records may have changed since.
 func (p *plans) get(ctx context.Context, client adminpb.VersionsClient, key planKey, isNewVisit bool) planState {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// fetchMemberChecks is like fetch. In watch-only mode, kcoord sees no commits, so the function leaves *resp unchanged.
+// fetchMemberChecks calls ListMemberChecks through fetch. In watch-only mode it leaves *resp unchanged, because kcoord then
+// checks no commits.
 func fetchMemberChecks(ctx context.Context, v *view, resp **adminpb.ListMemberChecksResponse, req *adminpb.ListMemberChecksRequest) {
 	if !v.Node.GetWatchesOnly() {
 		fetch(ctx, v, "refused groups", resp, v.api.ListMemberChecks, req)
@@ -33,7 +34,8 @@ func checkRank(c *adminpb.MemberCheck) int {
 // step is a thing to do. Its command may be empty.
 type step struct{ Text, Command string }
 
-// Steps says what to do about a group. Only known commands get a button, because a step may contain the group's name.
+// Steps tells the operator what to do about a group's refused commits. It marks only two known commands as commands, which get a
+// button. It does not search the text for others, because the text may contain the group's name, which a client has chosen.
 func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	commands := []string{membercheck.CureCommand(c.GetGroup()), shell.Command("kcoord groups give-back %s", shell.Pattern(c.GetGroup()))}
 	for line := range strings.Lines(c.GetNextStep()) {
@@ -48,9 +50,9 @@ func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	return steps
 }
 
-// refusal reports that kcoord has refused transactional commits of the group because they named no member. It returns nil if a
-// shown finding already offers kcoord groups cure. That finding appears only when the refusals continue, but the status reports
-// even the first refusal.
+// refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. The server has
+// its own finding for that, but only once the refusals continue. This one appears at the first refusal, as in kcoord's status.
+// refusal returns nil if a finding in shown already suggests the command kcoord groups cure.
 func (g *groupView) refusal(shown []finding) []finding {
 	cure := membercheck.CureCommand(g.ID) + g.adminFlags
 	i := slices.IndexFunc(g.refused.GetChecks(), func(c *adminpb.MemberCheck) bool { return c.GetGroup() == g.ID })

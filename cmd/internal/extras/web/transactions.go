@@ -14,7 +14,7 @@ import (
 
 const (
 	maxTransactions = 1000
-	// maxTopics is the number of topics whose readers a view names.
+	// maxTopics limits the number of topics for which a view looks up the groups that read them.
 	maxTopics = 1000
 	// waitingAge is how old a transaction must be before the view lists the groups that read its topics.
 	waitingAge = time.Second
@@ -22,7 +22,8 @@ const (
 	maxReaders = 25
 )
 
-// transactionsView shows the open transactions, the refused groups and the latest fences, of all transactional ids or of one.
+// transactionsView shows the open transactions, the groups with refused commits, and the latest events in which a producer was
+// fenced. It covers either all transactional ids or a single one.
 type transactionsView struct {
 	*view
 	One           *adminpb.DescribedTransaction // the chosen id, or nil

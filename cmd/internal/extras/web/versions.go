@@ -89,7 +89,7 @@ func (s *versionsView) UpgradeCommand() string {
 	return s.Command("kcoord upgrade --to %s", r.GetFrom())
 }
 
-// TiedBrokersWarning goes with the advice to stop kcoord.
+// TiedBrokersWarning returns the warning that the page shows next to its advice to stop kcoord.
 func (*versionsView) TiedBrokersWarning() string { return cli.TiedBrokersWarning }
 
 // RestoreCommand returns the command that brings back what the last downgrade has lost, or "" if it does not apply.

@@ -25,7 +25,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// view is one request for a view. The data of each template embeds it.
+// view is the state of one HTTP request for a page. The data of each template embeds it.
 type view struct {
 	Name, Title      string
 	Node             *adminpb.DescribeNodeResponse
@@ -59,7 +59,8 @@ func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeR
 }
 
 const (
-	// patience is how long a visitor waits for data before the view opens. The first update adds the rest.
+	// patience is how long the server waits for data before it sends a view. The page's first update then loads the missing
+	// parts.
 	patience = 300 * time.Millisecond
 	// updateTimeout is long enough for the admin API to time out first and give the reason.
 	updateTimeout = 8 * time.Second
@@ -95,7 +96,8 @@ func fetch[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp
 	})
 }
 
-// accept turns the errors with one code into a nil response, and stores their message.
+// accept wraps a call of the admin API, so that an error with the given code does not count as a failure. For such an error, the
+// wrapper returns a nil response, and stores the error's text in *message.
 func accept[Req, Resp any](code codes.Code, message *string, call func(context.Context, *Req, ...grpc.CallOption) (*Resp, error)) func(context.Context, *Req, ...grpc.CallOption) (*Resp, error) {
 	return func(ctx context.Context, req *Req, _ ...grpc.CallOption) (*Resp, error) {
 		resp, err := call(ctx, req)
@@ -109,7 +111,8 @@ func accept[Req, Resp any](code codes.Code, message *string, call func(context.C
 // IsComplete reports whether the view has all of its parts.
 func (v *view) IsComplete() bool { return len(v.deferred)+len(v.failures) == 0 }
 
-// Deferred names the parts that the first update adds, or returns "".
+// Deferred names the parts of the view that were too slow for the first response, or returns "". The page's first update loads
+// them.
 func (v *view) Deferred() string {
 	if len(v.deferred) == 0 {
 		return ""

@@ -29,7 +29,7 @@ var templates = sync.OnceValue(func() *template.Template {
 type Options struct {
 	Admin  grpc.ClientConnInterface // from admin.Server.InProcess
 	Access httpaccess.Access
-	// Status returns what needs attention. It must end by itself.
+	// Status returns the problems that need attention. It must have its own timeout, because its context may have none.
 	Status func(context.Context) (*adminpb.DescribeStatusResponse, error)
 	// Health returns what /readyz reports about this node, or "" if all is well.
 	Health func() string

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// maxRemembered limits how many steps are remembered across restarts. Addresses can change with each start, so the list would
-// grow.
+// maxRemembered limits how many successful steps of the connection test are stored across restarts. Without a limit the list
+// would keep growing, because addresses can change with each start.
 const maxRemembered = 4096
 
 // memory records when each step of the connection test last worked. The time is zero if that was before this process started.
@@ -33,7 +33,7 @@ func (m *memory) note(s stepID, now time.Time) {
 	}
 }
 
-// lastWorked returns the latest time at which one of the ids has worked.
+// lastWorked returns the latest time at which a step with one of these ids has succeeded.
 func (m *memory) lastWorked(ids ...stepID) (last time.Time, hasWorked bool) {
 	for _, id := range ids {
 		at, isKnown := m.workedAt[id]

@@ -56,16 +56,17 @@ type stepID struct {
 	address string // empty for the connection to this node's own socket
 }
 
-// inMetadata is the address of a step that does not connect, and only checks whether the responses list an address.
+// inMetadata is a placeholder for the address of a step that opens no connection. Such a step only checks whether the Metadata or
+// FindCoordinator response lists an address.
 const inMetadata = "metadata"
 
-// step is the outcome of a step in one round.
+// step is the outcome of one step of the test, such as the connection to one address, in one round.
 type step struct {
 	stepID
 	isOwn    bool // clients need it to find this node
 	isNeeded bool // clients need it now
-	// isLearning means that a success of this step is recorded, and a failure is ignored. If the node later becomes the leader,
-	// it already knows that the address can work.
+	// isLearning means that a success of this step is recorded, but a failure is ignored. A sidecar that does not lead runs such
+	// steps, so that it already knows which addresses can work if it becomes the leader.
 	isLearning bool
 
 	failure        string // empty if it has worked
@@ -80,7 +81,8 @@ type target struct {
 	step
 	source string // who gives the address to clients
 	node   int32  // None: any node
-	// hasRecords means that clients also need the address for a broker's records, even if this node does not lead.
+	// hasRecords means that clients also produce and fetch records at this address. So they need the address even if this node is
+	// not the leader of the quorum.
 	hasRecords bool
 }
 

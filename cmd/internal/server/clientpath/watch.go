@@ -16,13 +16,14 @@ const (
 	interval = 5 * time.Second
 	// viewInterval is how often a node looks for a change of its View, which starts a round at once.
 	viewInterval = 100 * time.Millisecond
-	// followUp is the shorter pause after a round that was started by a change of the View. Other nodes may notice the change
-	// later, so the test is repeated soon.
+	// followUp is the shorter pause before the next connection test, after a change of the View has triggered one. Other nodes
+	// may notice the change later, so the first result may be outdated soon.
 	followUp = time.Second
-	// learnInterval is how often a follower tries the addresses that only a leader has to test. It stops once they have worked.
+	// learnInterval is how often a follower tries the addresses that it would have to test as the leader. It stops once they have
+	// worked. If it becomes the leader, it then knows that these addresses can work.
 	learnInterval = time.Minute
-	// Patience is how long a step that has worked before may fail until it counts as a fault. Kafka needs nine seconds to replace
-	// a dead broker.
+	// Patience is how long a step of the connection test may keep failing before it counts as a fault, if it has worked before.
+	// It allows for the nine seconds that Kafka needs to replace a dead broker.
 	Patience = 15 * time.Second
 )
 
@@ -66,7 +67,8 @@ type Watch struct {
 	failingSince map[stepID]time.Time
 }
 
-// Remember gives the Watch the lines that an earlier run has stored, and the function that replaces them. Call it before Run.
+// Remember makes the Watch remember across restarts which steps of the connection test have worked. The argument stored has the
+// lines that an earlier process saved, and the function store saves new lines in their place. Call Remember before Run.
 func (w *Watch) Remember(stored []string, store func(lines []string) error) {
 	w.memory, w.store = memoryOf(stored), store
 	w.hasMemory.Store(len(w.memory.workedAt) > 0)
@@ -80,7 +82,8 @@ func (w *Watch) Latest() Result {
 	return Result{}
 }
 
-// Await is like Latest, but waits for a round if there is no result. If ctx ends first, the result says so.
+// Await is like Latest, but if there is no result yet, it waits for a connection test to finish. If ctx ends first, the result
+// says that the test has not finished.
 func (w *Watch) Await(ctx context.Context) Result {
 	for {
 		if r := w.latest.Load(); r != nil {
@@ -96,7 +99,8 @@ func (w *Watch) Await(ctx context.Context) Result {
 	return Result{NotVerified: []string{"The path of clients is not verified: kcoord has not tried it yet"}}
 }
 
-// Run tries the listeners until ctx ends. The function view returns false while the node has no broker. That is reported elsewhere.
+// Run repeats the connection test on the listeners until ctx ends. The function view returns false while the node has no broker.
+// Run then tests nothing, because other checks report a missing broker.
 func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View, bool)) {
 	if w.store == nil {
 		w.Remember(nil, func([]string) error { return nil })
@@ -156,7 +160,7 @@ func tryAll(ctx context.Context, entrances []*entrance, v View, learns bool) []s
 	return slices.Concat(steps...)
 }
 
-// judge applies the package's rule to the steps of a round.
+// judge decides which failed steps of a connection test count as faults. The package comment gives the rule.
 func (w *Watch) judge(steps []step, now time.Time) *Result {
 	r := &Result{}
 	failingSince := map[stepID]time.Time{}
@@ -191,7 +195,7 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 	return r
 }
 
-// merge keeps the first of the steps that go to the same address for the same goal.
+// merge removes duplicate steps, which have the same goal and the same address. It keeps the first of them.
 func merge(steps []step) (merged []step) {
 	for _, s := range steps {
 		if i := slices.IndexFunc(merged, func(other step) bool { return other.stepID == s.stepID }); i >= 0 {

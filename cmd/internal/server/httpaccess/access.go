@@ -29,7 +29,8 @@ type Access struct {
 	Log     zerolog.Logger // gets the refusals, which anyone can cause
 }
 
-// Certificate returns the certificate that the admin API has now, in DER. It requires TLS from package ssl, which follows reloads.
+// Certificate returns the admin API's current certificate, in DER. The field TLS must come from package ssl, whose configurations
+// always return the latest reloaded certificate.
 func (a Access) Certificate() []byte {
 	current, _ := a.TLS.GetConfigForClient(&tls.ClientHelloInfo{}) // never fails
 	return current.Certificates[0].Certificate[0]
@@ -160,10 +161,11 @@ func token(r *http.Request) string {
 	return ""
 }
 
-// withVisitor returns a context for calls of the admin API in the name of a request's sender.
+// withVisitor returns a context for calling the admin API on behalf of the sender of an HTTP request.
 //
-// The connection's user counts only for a direct request to a loopback name. A proxy may run as root. And another site can point
-// its own name to 127.0.0.1, to make an operator's browser send its requests.
+// The local user who opened the connection counts as the sender only if the request came without a proxy, and its Host is a
+// loopback name. A proxy is excluded because it may run as root. Other names are excluded because a foreign site can point its
+// name to 127.0.0.1, and so make an operator's browser send its requests.
 func withVisitor(r *http.Request) context.Context {
 	visitor := &peer.Peer{Addr: net.TCPAddrFromAddrPort(remoteAddress(r))}
 	if remote, ok := r.Context().Value(remoteKey{}).(net.Addr); ok && !isProxied(r) && isLoopbackName(HostOf(r)) {

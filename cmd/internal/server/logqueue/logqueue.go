@@ -140,7 +140,7 @@ func (q *Queue) drain() {
 	q.lines, q.writingSince = nil, time.Time{}
 }
 
-// write reports whether it has written a line. REQUIRES mu, and releases it meanwhile.
+// write writes a line, and reports whether that has succeeded. REQUIRES mu, and releases it during the write.
 func (q *Queue) write(line []byte) bool {
 	q.writingSince = time.Now()
 	q.mu.Unlock()

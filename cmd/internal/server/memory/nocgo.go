@@ -2,5 +2,6 @@
 
 package memory
 
-// outsideHeap is the memory of the program's code. Without cgo, pebble's memory is part of Go's heap.
+// outsideHeap estimates the memory that Go does not count. Without cgo, that is only the program's code, because pebble's memory
+// is then part of Go's heap.
 const outsideHeap = 24 << 20

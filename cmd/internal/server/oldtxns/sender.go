@@ -77,7 +77,8 @@ func (s *sender) describe(ctx context.Context, node int32, req *kmsg.DescribeTra
 	return resp, nil
 }
 
-// list ignores the pattern of a request, like Kafka before 4.1.
+// list answers a ListTransactions request from the partitions of __transaction_state that a broker leads. Like Kafka before 4.1,
+// it ignores the request's pattern for transactional ids.
 func (s *sender) list(ctx context.Context, node int32, req *kmsg.ListTransactionsRequest) (kmsg.Response, error) {
 	topic, err := topiclog.Open(ctx, s.brokers, entity.Topic(entity.Txn))
 	if err != nil {

@@ -12,8 +12,9 @@ const maxPasses = 16
 type balancer struct {
 	*plan
 	load []int32 // by member
-	// ranks has a heap for each cohort (members with equal subscriptions). An entry is stale once its member's load has changed.
-	// Whenever a topic is finished, each member has an up-to-date entry.
+	// ranks has a heap for each cohort (members with equal subscriptions), which orders the members by their number of
+	// partitions. An entry is stale once that number has changed. After the balancer has finished a topic, each member has an
+	// up-to-date entry again.
 	ranks []rankHeap
 
 	// The rest describes the current topic.
@@ -113,7 +114,7 @@ func (b *balancer) isLevel(t *topic) bool {
 	return true
 }
 
-// givers returns the owners of t's partitions, the highest rank first.
+// givers returns the owners of t's partitions. The member with the most partitions overall comes first.
 func (b *balancer) givers(t *topic) (givers []giver) {
 	partitions := make([]int, len(t.owners))
 	for n := range partitions {
@@ -159,8 +160,8 @@ func (b *balancer) give(t *topic, partition int) {
 	b.turn++
 }
 
-// taker returns the least loaded subscriber of the current topic. The members in b.takers get partitions in turn. Another
-// subscriber is added to them once their loads have caught up with its load.
+// taker returns the least loaded subscriber of the current topic. The members in b.takers get partitions in turn, so their loads
+// rise together. When they have passed the load of another subscriber, that subscriber joins b.takers.
 func (b *balancer) taker() member {
 	if b.turn < len(b.takers) {
 		return b.takers[b.turn]
@@ -178,7 +179,8 @@ func (b *balancer) taker() member {
 	return b.takers[b.turn]
 }
 
-// lowest returns the lowest rank of a cohort. It returns false if all entries are stale.
+// lowest returns the rank of the least loaded member of a cohort (members with equal subscriptions). It drops outdated entries
+// from the cohort's heap, and returns false if no entry is left.
 func (b *balancer) lowest(cohort int) (rank, bool) {
 	h := &b.ranks[cohort]
 	for len(*h) > 0 {

@@ -29,7 +29,8 @@ type plan struct {
 	byID     map[TopicID]*topic
 }
 
-// newPlan returns a plan in which no partition has an owner. The order of members breaks all later ties.
+// newPlan returns a plan in which no partition has an owner. The function order sorts the members, and this order decides between
+// members that are otherwise equal.
 func newPlan(spec Spec, order func(a, b Member) int) *plan {
 	p := &plan{members: slices.Clone(spec.Members), cohortOf: make([]int, len(spec.Members)), byID: map[TopicID]*topic{}}
 	slices.SortFunc(p.members, order)

@@ -130,7 +130,8 @@ func (m subscriber) appendSubscription(b []byte) []byte {
 	return b
 }
 
-// topicsOf returns the existing topics of a member, and adds them to partitions.
+// topicsOf returns the ids of the existing topics that a member subscribes to. It also stores the partition count of each topic
+// in the map partitions.
 func (in *snapshot) topicsOf(m subscriber, partitions map[assignor.TopicID]int32) (ids []assignor.TopicID) {
 	names := m.names
 	if len(m.matches) > 0 {
@@ -154,8 +155,9 @@ func (g *Group) Assigned(r Result) {
 	}
 }
 
-// storeTarget writes the targets that have changed. The group epoch may have grown since the snapshot. The result is
-// used nevertheless, because a group that keeps changing would otherwise never get an assignment.
+// storeTarget writes the target assignment of each member for which it has changed. The group epoch may have grown while the
+// result was being computed. storeTarget uses the result anyway, because a group that keeps changing would otherwise never get an
+// assignment.
 func (g *Group) storeTarget(r Result) {
 	for i, target := range r.targets {
 		mb := r.input.members[i].member

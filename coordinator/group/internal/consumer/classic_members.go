@@ -155,7 +155,8 @@ func (mb *member) offers(protocol string) bool {
 	return slices.ContainsFunc(protocolsOf(&mb.info), func(p groupmeta.ClassicProtocol) bool { return p.Name == protocol })
 }
 
-// ClassicHeartbeat handles a Heartbeat request. It asks the member to join again if that brings it closer to its target.
+// ClassicHeartbeat handles a Heartbeat request. It asks the member to rejoin if that would bring the member closer to its target
+// assignment.
 func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatResponse {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	mb, code := g.findClassic(r.MemberID, r.InstanceID, r.Generation)
@@ -218,7 +219,8 @@ func (g *Group) ClassicLeave(r *kmsg.LeaveGroupRequest) *kmsg.LeaveGroupResponse
 // latestVersion is the latest version of the subscriptions and assignments of classic consumers.
 const latestVersion = 3
 
-// decodeSubscription decodes a classic consumer's metadata. Later versions begin with the fields of the latest one.
+// decodeSubscription decodes a classic consumer's metadata. It also accepts unknown newer versions, because they begin with the
+// fields of the latest known version.
 func decodeSubscription(b []byte) (*kmsg.ConsumerMemberMetadata, bool) {
 	sub := &kmsg.ConsumerMemberMetadata{}
 	if sub.ReadFrom(b) != nil || sub.Version < 0 {

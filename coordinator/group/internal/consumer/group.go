@@ -48,8 +48,8 @@ type Group struct {
 	lag      catalogLag
 	regexes  regexRefresh
 	job      *snapshot // the assignment that is being computed; nil if there is none
-	// isIncomplete means that the target comes from a classic group that was rebalancing, or that it does not fit the
-	// topics. The step of the upgrade must raise the group epoch.
+	// isIncomplete is set when a classic group is upgraded to this group, if its assignment cannot be kept: the classic group was
+	// rebalancing, or its assignment does not fit the topics. The step that upgrades the group must then raise the group epoch.
 	isIncomplete bool
 	// isDowngradePending means that the group must check again whether to become a classic group. The topics may have been
 	// unknown at the last check.
@@ -155,8 +155,9 @@ func (g *Group) raiseEpoch(cat *Catalog, cause kind.Cause, mb *member) {
 	}
 }
 
-// longAgo is the stored time of the target assignment in a group that has members, but no computed assignment. It allows the next
-// assignment at once. The time 0 would allow that too, but 0 marks an empty group.
+// longAgo is the timestamp that is stored with the target assignment if a group has members, but no assignment was computed yet.
+// It is so old that the next assignment may be computed at once. The timestamp 0 would allow that too, but 0 marks an empty
+// group.
 const longAgo = 1
 
 // finish ends a step that may have changed the group.

@@ -80,7 +80,8 @@ func (r Heartbeat) Check(cfg *Config) *Failure {
 	return nil
 }
 
-// soon is the heartbeat interval while an assignment waits for a Job or for the catalog.
+// soon is the short heartbeat interval that members get while their assignment is being computed by a Job, or waits for the
+// metadata of topics.
 const soon = 250 * time.Millisecond
 
 // Heartbeat handles a request that has passed Check. If it fails, it has at most renewed a session.
@@ -164,7 +165,8 @@ func (g *Group) sender(r Heartbeat, id string) (*member, *Failure) {
 		return nil, failure
 	}
 	if r.Joins() {
-		// A static member joins again with its own id if it has missed the reply, or was fenced.
+		// A static member may join again with the member id that it already has. It does so after a lost reply, or after it was
+		// fenced.
 		if old := g.static(r.InstanceID); old != nil && old.id != id && !old.isReplaceable() {
 			return nil, fail(unreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.", id, *r.InstanceID, old.id)
 		}
@@ -218,7 +220,8 @@ func (r Heartbeat) applyTo(in info, maxBytes int) info {
 	return in
 }
 
-// checkChange checks the new id and info of a member.
+// checkChange checks whether a member may get this member id and this info. That includes the validity of a new regular
+// expression.
 func (g *Group) checkChange(mb *member, id string, next info) *Failure {
 	if regex := next.SubscribedTopicRegex.String; regex != "" && g.patterns[regex] == 0 {
 		if err := topicregex.Check(regex); err != nil {

@@ -149,8 +149,8 @@ func needsUserData(assignor string, subscribed, assigned []byte) bool {
 	return len(assigned) > 0
 }
 
-// mayDowngrade reports whether a classic group may take over the members. If the topics are not known, the answer is
-// no, and a later heartbeat asks again.
+// mayDowngrade reports whether the consumer group may be converted to a classic group. It returns false while the cluster's
+// topics are unknown (cat is nil), and a later heartbeat then checks again.
 func (g *Group) mayDowngrade(cat *Catalog) bool {
 	g.isDowngradePending = cat == nil
 	policy := g.s.Config.Migration

@@ -86,7 +86,7 @@ func (hs holdings) numbers() []int32 {
 	return numbers
 }
 
-// since returns a copy in which all partitions have the same epoch.
+// since returns a copy of the list in which each partition is marked as assigned in the given member epoch.
 func (hs holdings) since(epoch int32) holdings {
 	out := slices.Clone(hs)
 	for i := range out {
@@ -121,7 +121,8 @@ func (mb *member) isTarget(p partition) bool {
 // claims are the partitions that a client says it owns. They are nil if the client does not say.
 type claims []kmsg.ConsumerGroupHeartbeatRequestTopic
 
-// areWithin reports whether the client claims only assigned partitions. As in Kafka, it must not even name another topic.
+// areWithin reports whether all partitions that the client claims to own are assigned to it. As in Kafka, the result is also
+// false if the client lists a topic outside its assignment, even without partitions.
 func (c claims) areWithin(assigned holdings) bool {
 	topics := map[[16]byte]bool{}
 	for _, h := range assigned {

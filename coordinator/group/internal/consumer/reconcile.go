@@ -32,8 +32,8 @@ func (c *current) equals(o *current) bool {
 		slices.Equal(c.assigned, o.assigned) && slices.Equal(c.revoking, o.revoking)
 }
 
-// reconcile moves a member towards its target, as far as the partitions' owners allow. It reports whether the assigned
-// partitions have changed.
+// reconcile moves a member towards its target assignment. The member gets a partition only after the previous owner has given it
+// up. reconcile reports whether the assigned partitions have changed.
 func (g *Group) reconcile(cat *Catalog, mb *member, owned claims, resubscribed bool) bool {
 	isWaiting := mb.isSettled(g.target.AssignmentEpoch) || mb.state == unrevoked && owned.mayInclude(mb.revoking.has)
 	var next current
@@ -111,8 +111,8 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 // so they never wait.
 func (g *Group) mustWait(mb *member) bool { return !mb.isClassic() && g.s.OffsetsWait(g.id) }
 
-// withhold clears the stored assignment of a member that joins again while the group's offsets cannot be fetched. Otherwise the
-// member would ask for the offsets of these partitions.
+// withhold clears the stored assignment of a rejoining member if the group's offsets cannot be fetched now. Otherwise the member
+// would get its old partitions back, and would ask for their offsets in vain.
 func (g *Group) withhold(mb *member) {
 	if len(mb.assigned) > 0 && g.mustWait(mb) {
 		g.putCurrent(mb, current{epoch: mb.epoch, previous: mb.previous, state: unreleased, tags: mb.tags})

@@ -31,7 +31,8 @@ func (g *Group) putEpoch(epoch int32, topicsHash int64) {
 	g.write(&groupmeta.ConsumerGroupMetadataKey{Group: g.id}, &g.meta)
 }
 
-// putTargetEpoch completes a target assignment. Its time is in milliseconds since 1970.
+// putTargetEpoch writes the epoch and the time of a target assignment, which completes that assignment. The time at is in
+// milliseconds since 1970.
 func (g *Group) putTargetEpoch(epoch int32, at int64) {
 	g.target.AssignmentEpoch, g.target.AssignmentTimestamp = epoch, at
 	g.write(&groupmeta.ConsumerGroupTargetAssignmentMetadataKey{Group: g.id}, &g.target)
@@ -101,7 +102,7 @@ func (g *Group) putResolved(regex string, topics []string, version int64) {
 		&groupmeta.ConsumerGroupRegularExpressionValue{Topics: topics, Version: version, Timestamp: g.s.Now.UnixMilli()})
 }
 
-// deleteUnused deletes the topics of a regular expression if no member uses it.
+// deleteUnused deletes the stored list of topics that match a regular expression, if no member subscribes with that expression.
 func (g *Group) deleteUnused(regex string) {
 	if g.patterns[regex] > 0 {
 		return

@@ -31,7 +31,7 @@ type Step struct {
 	UsedMemberBytes func() int
 	// WasRestored reports whether a restore, a recovery or a downgrade has ever removed records from the log.
 	WasRestored func() bool
-	// OffsetsWait reports whether a group's consumers get no offsets for now.
+	// OffsetsWait reports whether kcoord currently withholds a group's offsets from its consumers.
 	OffsetsWait func(group string) bool
 	// SessionGrace is added to the sessions that RestartTimers starts.
 	SessionGrace time.Duration

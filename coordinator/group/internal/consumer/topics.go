@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
-// maxLag is how long a group waits after its load until the catalog of topics lists all partitions that the group has assigned.
+// maxLag is how long a newly loaded group waits for assigned partitions that are missing from the catalog of topics. After this
+// time, those partitions count as deleted.
 const maxLag = 10 * time.Second
 
 // catalogLag tracks whether the current catalog of topics is older than the catalog that the group used before it was loaded.
@@ -152,8 +153,9 @@ func (g *Group) checkSpeed(regex string) *Failure {
 	return &Failure{invalidRegularExpression, err.Error()}
 }
 
-// Resolve stores the topics of some regular expressions. They come from the catalog with the given version. An
-// expression that was too slow keeps its topics. If the node has no memory for the new ones, the group asks again later.
+// Resolve stores the topics that match each of some regular expressions. The argument version identifies the catalog of topics
+// that was searched. An expression in tooSlow keeps its previous topics. If the node has no memory for the new topics, Resolve
+// stores nothing, and the group asks again later.
 func (g *Group) Resolve(topics map[string][]string, tooSlow []string, version int64) {
 	isWanted := func(regex string) bool { // a later resolution may have overtaken this one
 		return g.patterns[regex] > 0 && version >= g.regexes.attempts[regex].version

@@ -1,7 +1,7 @@
 package kind
 
-// smallGrowth is how many bytes a step may still add for each member once three quarters of group.members.max.bytes are in use.
-// This reserves the last quarter, so that clients with large metadata cannot lock out ordinary consumers.
+// The last quarter of group.members.max.bytes is reserved for steps that add at most smallGrowth bytes per member. So clients
+// with large metadata cannot use up the memory and lock out ordinary consumers.
 const smallGrowth = 32 << 10
 
 // Refusal reports a request that would have exceeded group.members.max.bytes.

@@ -8,8 +8,8 @@ import (
 // maxTurnover limits each list of a Turnover, in bytes. It is enough for about 200 members.
 const maxTurnover = 16 << 10
 
-// Turnover lists the ids of the members that came and went since the latest rebalance ended. The methods accept nil, and
-// return the new value.
+// Turnover lists the ids of the members that have joined or left since the latest rebalance ended. Its methods work on a nil
+// Turnover, and return the updated one.
 type Turnover struct {
 	Joined, Left []string
 	// LeftBecause maps members in Left to the reason why they left, such as "sent no heartbeat in time". Each reason continues a

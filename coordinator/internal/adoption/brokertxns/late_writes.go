@@ -29,15 +29,16 @@ const (
 type writes struct {
 	inFlight int
 	overdue  int // how many of the writes in flight are no longer awaited
-	// isLost is true after a write got no response. It is also true after the producer has committed offsets for a group that the
-	// Verifier has not seen it add to the transaction, because the producer may have sent those offsets before.
+	// isLost is true after a write got no response. It is also true if the producer commits offsets for a group, and the Verifier
+	// has not seen it add that group to the transaction. The producer may then have sent the same offsets before.
 	isLost bool
 	// isUnknown is true if the Verifier may have missed writes of the transaction, or their responses.
 	isUnknown bool
 }
 
 // mayArriveAfter reports whether a write may arrive after an EndTxn. A producer commits only after all of its writes were
-// acknowledged, so a commit needs evidence of a fault.
+// acknowledged. So for a commit, the result is true only if a write is known to be in flight or lost. For an abort, it is also
+// true if the Verifier may have missed writes.
 func (w writes) mayArriveAfter(r txn.Pass) bool {
 	isEnd := (r.Action == txn.ActCommit || r.Action == txn.ActAbort) && r.Version < 2
 	return isEnd && (w.inFlight > 0 || w.isLost || w.isUnknown && r.Action == txn.ActAbort)
@@ -53,9 +54,9 @@ func (v *Verifier) EndWrite(r txn.EndWrite) {
 	}
 }
 
-// prepareEnd waits briefly for the writes in flight. If a write may still arrive after that wait, it records that the
-// transaction's partitions may get late records, before the broker's coordinator forgets those partitions. It returns the error
-// code for the EndTxn.
+// prepareEnd runs before an EndTxn is forwarded, and returns the error code for that request. It waits briefly for the writes in
+// flight. If a write may still arrive after that, it records that the transaction's partitions may get late records. It must do
+// so now, because the broker's coordinator forgets those partitions when the transaction ends.
 func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 {
 	for deadline := time.Now().Add(txn.MaxWriteWait); v.awaitsWrites(id, deadline); {
 		if wait.Sleep(ctx, writePoll) != nil {
@@ -94,7 +95,8 @@ func (v *Verifier) describe(ctx context.Context, r txn.Pass) (txn.Epoch, txn.Top
 	}
 }
 
-// awaitsWrites reports whether the end of a transaction still waits for writes. At the deadline, they become overdue.
+// awaitsWrites reports whether the end of a transaction must still wait for writes in flight. At the deadline, it marks these
+// writes as overdue, and they are no longer awaited.
 func (v *Verifier) awaitsWrites(id uint64, deadline time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -26,13 +26,13 @@ import (
 )
 
 const (
-	// maxSize limits the total number of transactional ids and targets in memory. Beyond it, the Verifier forgets them all, as
-	// after an election.
+	// maxSize limits how many transactional ids, partitions and groups the Verifier tracks in total. Above this limit, the
+	// Verifier forgets them all, as it does after an election.
 	maxSize    = 200_000
 	askTimeout = 2 * time.Second
 )
 
-// Coordinator sends a request to the broker's coordinator of a name.
+// Coordinator sends a request to the broker that coordinates a group or transactional id.
 type Coordinator func(context.Context, entity.Name, kmsg.Request) (kmsg.Response, error)
 
 // Options are the parts of the node that a Verifier uses.
@@ -43,7 +43,8 @@ type Options struct {
 	Log               zerolog.Logger
 }
 
-// Verifier is safe for concurrent use. It keeps hashes, because clients choose the lengths of names.
+// Verifier tracks the transactions that the broker coordinates, and verifies their writes. It stores hashes instead of ids and
+// topic names, because clients can make those very long. It is safe for concurrent use.
 type Verifier struct {
 	o    Options
 	seed maphash.Seed
@@ -57,7 +58,8 @@ type Verifier struct {
 type transaction struct {
 	targets map[uint64]bool // nil: the producer has asked for its end
 	end     txn.Action      // the request that has set targets to nil
-	// producer is the sender of the latest request other than InitProducerId. Requests with its earlier epochs change nothing.
+	// producer is the producer id and epoch of the latest request other than InitProducerId. Requests with the same producer id
+	// and an earlier epoch change nothing.
 	producer txn.Producer
 	writes
 }
@@ -145,7 +147,8 @@ func (v *Verifier) follow(id uint64, r txn.Pass, targets []uint64) (t *transacti
 	case r.Action == txn.ActInit:
 		return v.replace(id, nil, r.Action), false
 	case t == nil || r.Producer != t.producer && !isZombie:
-		// All writes of an epoch are known if the Verifier has seen the epoch begin.
+		// The Verifier knows all partitions and groups of a producer epoch only if it has seen the InitProducerId that began the
+		// epoch.
 		isNewEpoch := t != nil && t.end == txn.ActInit && (r.Action == txn.ActAddPartitions || r.Action == txn.ActAddOffsets)
 		t = v.replace(id, map[uint64]bool{}, 0)
 		t.producer, t.isLost, t.isUnknown = r.Producer, t.isLost && !isNewEpoch, !isNewEpoch

@@ -24,7 +24,7 @@ const keepFor = time.Minute
 // maxStall is how long after its latest progress an interrupted read still counts as advancing.
 const maxStall = 30 * time.Second
 
-// ErrStillReading means that the context has ended while the reading advances. Call again.
+// ErrStillReading means that the context ended while the read was still making progress. Another call continues the read.
 var ErrStillReading = errors.New("the broker's " + txn.OffsetsTopic + " is not read to its end yet")
 
 // ErrNoCommit means that the log has no commit of a group.
@@ -36,7 +36,8 @@ type Commit struct {
 	PrecedesElection bool      // the partition has a higher leader epoch now
 }
 
-// Log is safe for concurrent use. All calls together read each record once.
+// Log reads the commits in the brokers' __consumer_offsets. It is safe for concurrent use. Calls share their progress, so each
+// record is read only once.
 type Log struct {
 	brokers    topiclog.Brokers
 	topic      atomic.Pointer[topiclog.Topic]
@@ -75,7 +76,8 @@ func (l *Log) isAdvancing() bool {
 	return at != nil && time.Since(*at) < maxStall
 }
 
-// LatestTime returns when a group last committed. To save reading, it may return any commit at or after the argument since.
+// LatestTime returns when a group last committed. To read less of the log, it may stop at any commit that was made at or after
+// since, and return the time of that commit instead.
 func (l *Log) LatestTime(ctx context.Context, group string, since time.Time) (time.Time, error) {
 	c, err := l.find(ctx, group, func(at time.Time) bool { return !at.Before(since) })
 	return c.Time, err
@@ -120,7 +122,8 @@ func (l *Log) find(ctx context.Context, group string, isEnough func(time.Time) b
 	return p.commitOf(group)
 }
 
-// hasEnded also looks at the deadline, because a connection can time out just before its context.
+// hasEnded reports whether ctx has ended or its deadline has passed. It checks the deadline because a connection can time out
+// just before the context ends.
 func hasEnded(ctx context.Context) bool {
 	deadline, hasDeadline := ctx.Deadline()
 	return ctx.Err() != nil || hasDeadline && time.Until(deadline) <= 0

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxRunning limits the rounds of a batch that run at once. Clients' requests queue behind them for the CPU and the log.
+	// maxRunning limits how many groups of a batch are mirrored at once. This work competes with clients' requests for the CPU
+	// and the log.
 	maxRunning = 64
 
 	slowBatch = 2 * time.Second
@@ -23,7 +24,8 @@ const (
 	warnAgain = 5 * time.Minute // a failure is logged again only after this time without failures
 )
 
-// run runs the rounds that the caller has begun in the queue, and ends them.
+// run makes one attempt, called a round, to mirror each of the groups. The caller must have begun these rounds in the queue. run
+// ends them.
 func (m *Mirror) run(ctx context.Context, groups []string, p purpose, from sources) []*round {
 	all := make([]*round, len(groups))
 	for i, id := range groups {
@@ -47,8 +49,8 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose, from sourc
 	return all
 }
 
-// locate groups the rounds by the broker that coordinates their group. The result rest has the rounds that need no broker, or
-// whose lookup has failed.
+// locate looks up which broker coordinates the group of each round, and returns the rounds by that broker's node id. A round is
+// one attempt to copy a group's offsets. The result rest contains the rounds that need no broker, or whose lookup has failed.
 func locate(ctx context.Context, brokers Brokers, all []*round) (byNode map[int32][]*round, rest []*round) {
 	var asking []*round
 	var ids []string
@@ -80,7 +82,8 @@ func locate(ctx context.Context, brokers Brokers, all []*round) (byNode map[int3
 	return byNode, rest
 }
 
-// runAt runs the rounds for one broker. The groups of a slow broker go to the retries, where they delay no others.
+// runAt mirrors the groups that one broker coordinates. If that broker is slow, their first attempts are skipped and left to the
+// retries, so that they delay no other groups.
 func (m *Mirror) runAt(ctx context.Context, brokers Brokers, node int32, rounds []*round, p purpose) {
 	if isSlow, _ := m.slow.Load(node); isSlow == true && (p.isChange() || p == verify) {
 		m.finish(ctx, rounds)
@@ -166,8 +169,9 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 type bypass struct {
 	kind, group string
 	found       string // the first foreign offset
-	// mayBeOwnLoss means that the mirror has not written the group since it started. So the unexpected offset may be the mirror's
-	// own copy of a change that kcoord has since lost.
+	// mayBeOwnLoss means that the mirror has written no offsets of the group since the mirror started. So the unexpected offset
+	// at the broker need not come from another client. kcoord may have copied it there earlier, and then lost its own record of
+	// it.
 	mayBeOwnLoss bool
 	hasLower     bool // an import would rewind at least one partition
 }

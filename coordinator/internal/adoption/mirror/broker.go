@@ -61,7 +61,7 @@ func (b *broker) isSlow() bool {
 	return b.strain.latency > slowBatch
 }
 
-// strain has the highest latency and throttle time of some requests.
+// strain measures how loaded a broker is. It holds the highest latency and the highest throttle time among some requests.
 type strain struct{ latency, throttle time.Duration }
 
 func (s *strain) add(other strain) {

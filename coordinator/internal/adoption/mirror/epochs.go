@@ -6,10 +6,11 @@ import "context"
 // got one of its earlier epochs there, the broker would accept its stale commits. So the mirror raises the broker's group epoch
 // to kcoord's. No request sets an epoch directly, but each visit adds one. In a visit, a temporary member joins and leaves.
 const (
-	// maxEpochGap limits the visits that raise a group's epoch; each member adds two to the limit. The mirror leaves a larger gap
-	// between the epochs as it is, because a stale commit would have to be late by that many rebalances.
+	// maxEpochGap is the largest gap between kcoord's group epoch and the broker's that the mirror closes. Each member adds two
+	// to this limit. A larger gap stays open, because a stale commit would have to be late by that many rebalances to do harm.
 	maxEpochGap = 1000
-	// maxBatchVisits limits the visits of a batch, because they delay the next offsets. It does not apply to a flush.
+	// maxBatchVisits limits how often a batch lets a temporary member join and leave, because that delays the copying of the next
+	// offsets. It does not apply to a flush.
 	maxBatchVisits = 32
 )
 

@@ -16,7 +16,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// LateWrite is the error for a group that an earlier request of the mirror may still change at the broker.
+// LateWrite is the error for a group whose copy at the broker may still change, because an earlier request of the mirror may
+// still arrive there.
 type LateWrite struct{ Left time.Duration }
 
 func (l LateWrite) Error() string {
@@ -58,7 +59,7 @@ func (r *round) flush(ctx context.Context, now time.Time) error {
 	return r.checkTopics(ctx) // older brokers take offsets by name, also for a topic that was just created again
 }
 
-// checkFlush returns the error that a flush would probably have.
+// checkFlush predicts whether a flush would fail, and returns the likely error.
 func (r *round) checkFlush(ctx context.Context, now time.Time) error {
 	if err := cmp.Or(r.describeErr, r.checkTopics(ctx), r.checkMetadata(ctx)); err != nil {
 		return err
@@ -116,8 +117,9 @@ func (r *round) checkMetadata(ctx context.Context) error {
 	return nil
 }
 
-// checkMetadataByCopy estimates whether a broker that hides its metadata limit accepts the longest metadata. The offsets that the
-// mirror has copied there show which lengths the broker accepts, and which metadata the mirror had to drop.
+// checkMetadataByCopy guesses whether the broker accepts the longest metadata among a group's offsets, if the broker does not
+// show its limit. It uses the offsets that the mirror has already copied to the broker. These show which lengths the broker
+// accepts, and which metadata the mirror had to drop.
 func (r *round) checkMetadataByCopy(longest cluster.Offset) error {
 	there, _ := find(r.atBroker, longest)
 	wasDropped := contains(r.atBroker, longest) && there.Metadata == ""

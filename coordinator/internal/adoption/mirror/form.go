@@ -38,8 +38,8 @@ type description struct {
 	lacksConsumers  bool  // the broker does not serve KIP-848
 }
 
-// describe fetches the description of each round's group from the broker. An ordinary round can do without it, because the broker
-// refuses the mirror's commits for a group with members.
+// describe asks the broker to describe the group of each round. An ordinary round does not depend on the description, because the
+// broker refuses the mirror's commits anyway if the group has members.
 func (b *broker) describe(ctx context.Context, rounds []*round) {
 	isConsumer := make(map[string]bool, len(rounds))
 	for _, r := range rounds {
@@ -56,8 +56,9 @@ func (b *broker) describe(ctx context.Context, rounds []*round) {
 	}
 }
 
-// formOf treats a streams group or a share group as missing. If it has members, the broker refuses the mirror's writes. An
-// empty streams group accepts them, and needs them for a give-back.
+// formOf returns the form of the broker's group. It treats a streams group or a share group as missing. If such a group has
+// members, the broker refuses the mirror's commits anyway. An empty streams group accepts the commits, and needs them when kcoord
+// gives the group back.
 func formOf(p cluster.Presence) form {
 	switch {
 	case p.Err != nil:
@@ -89,7 +90,8 @@ func (r *round) visits() (steps []func(context.Context) error) {
 	return steps
 }
 
-// needsOwnRetention reports whether the broker's group must stay classic. Each commit then requests its own retention time.
+// needsOwnRetention reports whether the group at the broker must stay a classic group, because the broker does not serve KIP-848.
+// Each commit of the mirror must then request its own retention time.
 func (r *round) needsOwnRetention() bool { return r.form == classic && r.lacksConsumers }
 
 func (r *round) visitAsConsumer(ctx context.Context) error {
@@ -126,8 +128,9 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 			return nil
 		}
 		if code == kerr.NotCoordinator.Code {
-			// A sidecar of release e65fcdbe answers this request itself. The group can stay a consumer group, because the
-			// first classic member converts it. If the broker has answered, it also refuses the commit that follows.
+			// Either the broker or a sidecar of release e65fcdbe has sent this error. Such a sidecar answers the request itself.
+			// The group can then stay a consumer group, because its first classic member converts it. If the broker has sent the
+			// error, it will also refuse the commit that follows.
 			return nil
 		}
 		if code != kerr.InvalidSessionTimeout.Code {

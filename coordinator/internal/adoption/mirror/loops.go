@@ -17,7 +17,8 @@ const (
 	sweepCost  = 0.2 // of a comparison, as a part of a write; comparisons are batched
 )
 
-// runBatch runs rounds. The argument quietCost is the cost of a round without a write.
+// runBatch runs one round for each group, which compares the group's offsets with their copy at the broker. A round costs 1 for
+// each 100 offsets, and at least 1. The cost of a round that writes nothing is multiplied by quietCost.
 func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quietCost float64) outcome {
 	o := outcome{began: time.Now(), groups: len(groups)}
 	for _, r := range m.run(ctx, groups, p, m.own) {
@@ -50,7 +51,7 @@ func (m *Mirror) pauseAfter(o outcome, p purpose) time.Duration {
 	return pause
 }
 
-// drain runs the rounds of a list until the context ends.
+// drain takes batches of groups from a list of the queue, and runs a round for each group, until the context ends.
 func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 	for pause := poll; wait.Sleep(ctx, pause) == nil; {
 		c := m.config.Load()
@@ -104,7 +105,8 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 	}
 }
 
-// sweep runs a round for each group, unless one is already pending. It returns false if it could not finish.
+// sweep compares each group with its copy at the broker, unless a round for that group is already pending. It returns false if it
+// could not finish.
 func (m *Mirror) sweep(ctx context.Context, isOn, isUrgent bool) bool {
 	for part, err := range m.store.Groups() {
 		if err != nil || !m.sweepPart(ctx, part, isOn, isUrgent) {

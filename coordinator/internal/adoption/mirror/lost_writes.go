@@ -38,7 +38,8 @@ func (r *round) isReadingLog() bool {
 	return errors.Is(u.cause, commitlog.ErrStillReading)
 }
 
-// findLostWrites lets rounds replace the old offsets that a broker shows after it has lost the end of its log.
+// findLostWrites checks whether a broker shows old offsets because it has lost the end of its log, and with it the mirror's
+// latest commits. If so, the group's round may overwrite those offsets.
 func (m *Mirror) findLostWrites(ctx context.Context, rounds []*round) {
 	ctx, cancel := context.WithTimeout(ctx, logWait)
 	defer cancel()

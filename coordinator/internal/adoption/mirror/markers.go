@@ -12,13 +12,15 @@ import (
 
 const (
 	markerPoll = 10 * time.Millisecond
-	// A batch of changes waits shortMarkerWait for markers. Other rounds wait until longMarkerWait after the decision.
+	// The mirror waits for a transaction's markers until longMarkerWait after the transaction was decided. The first attempt
+	// after a client's request waits at most shortMarkerWait.
 	shortMarkerWait, longMarkerWait = 100 * time.Millisecond, 3 * time.Second
 )
 
-// awaitMarkers waits for the markers of the committed transactions whose offsets the rounds may have read. It stops a round if
-// such a transaction still lacks markers: if kcoord were lost now, the operator would abort the rest of the transaction, and the
-// copied offsets would skip its input. Later transactions do not matter, because the rounds have already read their groups.
+// awaitMarkers waits for the markers of the committed transactions whose offsets the mirror may be about to copy to the broker.
+// If such a transaction still lacks markers after the wait, its group is not copied in this round. Otherwise input could be
+// skipped: if kcoord were lost now, the operator would abort the rest of the transaction, but its offsets would stay at the
+// broker. Later transactions do not matter, because the rounds have already read their groups' offsets.
 func awaitMarkers(ctx context.Context, all []*round, p purpose, committing func() ([]Commit, error)) {
 	rounds := slices.DeleteFunc(slices.Clone(all), func(r *round) bool { return !r.needsBroker || len(r.Offsets) == 0 })
 	if len(rounds) == 0 {

@@ -18,7 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// maxAwait is the time after which a command starts no further round. It also limits each round.
+// maxAwait limits how long an operator's command waits for the mirror. After this time, Await starts no further attempt to copy
+// the group's offsets to the broker. The same limit applies to each attempt.
 const maxAwait = 5 * time.Second
 
 // Config contains the settings of the mirror. The zero value turns it off.
@@ -50,15 +51,17 @@ type Commit struct {
 	TransactionalID string
 	Decided         time.Time               // identifies the transaction
 	Concerns        func(group string) bool // reports whether a group may have its offsets
-	// Missing has the partitions that the brokers no longer list, if the transaction has completed without their markers.
+	// Missing is set only if the transaction has already completed. It lists the partitions that got no marker because the
+	// brokers no longer list them.
 	Missing []string
 }
 
 // Store gives access to kcoord's groups. Its methods wait until their results are durable.
 type Store interface {
-	// IsActive reports whether the node may store the mirror's records (see note).
+	// IsActive reports whether the node may store the records that the mirror keeps for each group (see the type note).
 	IsActive() bool
-	// Groups returns the ids of all stored groups, including those that have only a note. They come in parts, to save memory.
+	// Groups returns the ids of all stored groups, including those of which only the mirror's own record is left. It yields the
+	// ids in batches, to save memory.
 	Groups() iter.Seq2[[]string, error]
 	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
 	Read(group string) (Group, error)
@@ -76,13 +79,15 @@ type Brokers interface {
 	Locate(ctx context.Context, kind entity.Kind, ids []string) ([]kmsg.FindCoordinatorResponseCoordinator, error)
 }
 
-// sources tell the rounds of a batch about the brokers, and about the transactions that are committing.
+// sources are the inputs for mirroring a batch of groups: access to the brokers, and a list of the transactions that are
+// committing.
 type sources struct {
 	brokers    Brokers
 	committing func() ([]Commit, error)
 }
 
-// ErrBypassed is wrapped by the error for a group that another client uses at the broker.
+// ErrBypassed means that a client uses a group directly at the broker, without going through kcoord. The mirror's error for such
+// a group wraps it.
 var ErrBypassed = errors.New("a client bypasses kcoord")
 
 // The values of Status.Bypass.
@@ -106,7 +111,8 @@ type Stats struct {
 	Bypassed int           // groups
 	Writes   int64         // rounds that changed a group at the broker
 	Errors   int64         // rounds that failed
-	// Stalled is how long attempts have kept failing or have been slow. It does not grow while groups only wait because of the rate.
+	// Stalled is how long the attempts to copy offsets to the broker have kept failing or have been slow. It does not grow while
+	// groups merely wait for the mirror's rate limit.
 	Stalled time.Duration
 }
 
@@ -127,13 +133,17 @@ type Mirror struct {
 	slow       sync.Map     // by node id: whether the broker's latest batch was slow
 	settings   cluster.SettingsCache
 
-	// unswept is when the mirror started or was last off. It is nil after the next complete sweep.
+	// unswept is the time since which changes may be missing from the queue, for example because the mirror had not started or
+	// was off. It becomes nil once a sweep has visited all groups.
 	unswept atomic.Pointer[time.Time]
-	// overflowed is the time of the first change that the full queue has refused since the latest sweep began, or nil.
+	// overflowed is when the queue first dropped a change because it was full. Only drops since the start of the latest sweep
+	// over all groups count. It is nil if there were none.
 	overflowed atomic.Pointer[time.Time]
-	// sweepFailed is when a sweep first failed while changes that are missing from the queue waited for it, or nil.
+	// sweepFailed is the time since which the sweep over all groups has kept failing, or nil. It is set only if the sweep is
+	// needed to find changes that are missing from the queue.
 	sweepFailed atomic.Pointer[time.Time]
-	// missed is the latest time, in Unix milliseconds, at which the queue may have missed a reset.
+	// missed is the latest time, in Unix milliseconds, at which an offset reset may not have been queued, for example because the
+	// mirror was off or the queue was full.
 	missed atomic.Int64
 
 	mustSweep      atomic.Bool // changes may be missing from the queue
@@ -183,9 +193,11 @@ func (m *Mirror) Changed(group string, isUrgent bool) {
 	}
 }
 
-// Await mirrors a group now, after an operator has changed it. It fails if the broker may still have older offsets. If the mirror
-// is off, Await only records which offsets the broker has of an imported group, so that they do not come back after the group is
-// deleted.
+// Await copies a group's offsets to the broker now, after an operator has changed them. It fails if the broker may still have
+// older offsets.
+//
+// If the mirror is off, Await copies nothing. For an imported group, it then only records which offsets the broker has, so that
+// those offsets do not come back after the group is deleted.
 func (m *Mirror) Await(ctx context.Context, group string) error {
 	if !m.store.IsActive() {
 		return nil
@@ -204,7 +216,8 @@ func (m *Mirror) Await(ctx context.Context, group string) error {
 
 var errBatchPanicked = errors.New("a round of the mirror has panicked: see kcoord's log")
 
-// runCommand is like runNow, but shares a batch with concurrent commands. The batch goes on if one of them is canceled.
+// runCommand is like runNow, but concurrent calls mirror their groups together in one batch. The batch continues if one of the
+// calls is canceled.
 func (m *Mirror) runCommand(ctx context.Context, group string) error {
 	if err := m.queue.await(ctx, group); err != nil {
 		return err
@@ -255,8 +268,9 @@ func (m *Mirror) Resume(ctx context.Context, group string) error {
 	return m.runNow(ctx, group, resume, false)
 }
 
-// runNow runs a round in a batch of its own, so that it does not wait for the markers or the brokers of other groups. With
-// mayShare, concurrent rounds share their reads if there are many of them, as when many groups are given back to the broker.
+// runNow mirrors one group at once, in a batch of its own. So the group does not wait for the transaction markers or the brokers
+// of other groups. If mayShare is true and many calls run at the same time, they share their reads. That happens when many groups
+// are given back to the broker.
 func (m *Mirror) runNow(ctx context.Context, group string, p purpose, mayShare bool) error {
 	if err := m.queue.await(ctx, group); err != nil {
 		return err

@@ -33,8 +33,9 @@ type note struct {
 	sent   []write          // whose result is unknown, the latest last
 	atTake []cluster.Offset // the broker's offsets at the take, while late requests are expected
 
-	// These fields tell a restore that a client has bypassed kcoord, and that the operator has not yet chosen between kcoord's
-	// offsets and the broker's. Each round detects a bypass again.
+	// isBypassed means that a client has committed at the broker directly, and that the operator has not yet chosen between
+	// kcoord's offsets and the broker's. Only a restore needs this field and the next one, because each round detects a bypass
+	// again.
 	isBypassed bool
 	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
 
@@ -69,7 +70,7 @@ func (n note) covers(o cluster.Offset) bool {
 // lastInSync returns the latest time at which the mirror knew all of the group's offsets at the broker, or 0.
 func (n note) lastInSync() int64 { return max(n.written, n.refreshed, n.taken) }
 
-// forgetOldWrites drops the requests that can no longer arrive.
+// forgetOldWrites forgets the unanswered requests that are too old to still reach the broker.
 func (n *note) forgetOldWrites(now time.Time) {
 	isOld := func(at int64) bool { return now.Sub(time.UnixMilli(at)).Abs() > lateWrites }
 	n.sent = slices.DeleteFunc(n.sent, func(w write) bool { return isOld(w.at) })
@@ -78,7 +79,8 @@ func (n *note) forgetOldWrites(now time.Time) {
 	}
 }
 
-// mayOvertake reports whether a late commit could put the broker ahead of the given offsets.
+// mayOvertake reports whether an unanswered commit of the mirror could still arrive, and leave the broker with higher offsets
+// than the given ones.
 func (n note) mayOvertake(offsets []cluster.Offset) bool {
 	isAhead := func(o cluster.Offset) bool {
 		own, hasOwn := find(offsets, o)

@@ -17,7 +17,8 @@ const (
 	maxDeniedBackoff = 30 * time.Second // rights rarely change, and the broker logs each denial
 )
 
-// entry is a group that needs a round. Outside its rounds, it is in one of the lists of the queue.
+// entry is a group whose offsets need to be copied to the broker. While no attempt is running, the entry is in one of the queue's
+// lists.
 type entry struct {
 	group    string
 	since    time.Time // of the oldest change that may be missing at the broker
@@ -31,13 +32,15 @@ type entry struct {
 	list     *list     // nil during a round
 }
 
-// list contains entries in the order of their arrival. It may contain entries that have left it: see entry.list.
+// list contains entries in the order of their arrival. Removal is lazy: an entry belongs to the list only if its field list still
+// points to it.
 type list struct {
 	entries []*entry
 	onTime  time.Time // the end of the pause after its latest healthy batch
 }
 
-// queue holds the groups that wait for a round, and ensures that a group has only one round at a time.
+// queue holds the groups whose offsets wait to be copied to the broker. It ensures that each group has only one attempt, called a
+// round, at a time.
 type queue struct {
 	mu                     sync.Mutex
 	entries                map[string]*entry
@@ -51,7 +54,7 @@ func (l *list) push(e *entry, due time.Time) {
 	l.entries = append(l.entries, e)
 }
 
-// add notes a change. It returns false if the queue is full.
+// add queues a group whose offsets have changed. It returns false if the queue is full.
 func (q *queue) add(group string, isUrgent bool, interval time.Duration) bool {
 	now := time.Now()
 	q.mu.Lock()
@@ -86,7 +89,7 @@ func (q *queue) isFull(isUrgent bool) bool {
 	return len(q.entries) >= maxEntries
 }
 
-// begin starts a round for a group, unless one is already running.
+// begin marks a group as being mirrored. It returns false if the group is being mirrored already.
 //
 // REQUIRES: mu held.
 func (q *queue) begin(group string) bool {
@@ -118,7 +121,8 @@ func (q *queue) latestError(group string) error {
 	return nil
 }
 
-// take starts the rounds of the first groups of a list that are due.
+// take removes the first groups that are due from a list, marks them as being mirrored, and returns them. The argument most
+// limits their number.
 func (q *queue) take(l *list, most int) (groups []string) {
 	now := time.Now()
 	q.mu.Lock()
@@ -141,7 +145,7 @@ func (q *queue) take(l *list, most int) (groups []string) {
 	return groups
 }
 
-// takeQuiet starts a round for each of the groups that is not already in the queue, and returns those groups.
+// takeQuiet returns those of the groups that are neither queued nor being mirrored, and marks them as being mirrored.
 func (q *queue) takeQuiet(groups []string) (quiet []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -216,8 +220,8 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 	return previous
 }
 
-// backoffAfter returns the pause after a round that must be repeated. A partial failure, such as one denied topic, does
-// not delay the other offsets of a busy group.
+// backoffAfter returns the pause before a failed attempt to mirror a group is repeated. The pause stays short if the attempt has
+// written some offsets. So a partial failure, such as one denied topic, does not delay the other offsets of a busy group.
 func backoffAfter(r *round, previous time.Duration) time.Duration {
 	limit := maxBackoff
 	switch {
@@ -254,8 +258,8 @@ func (q *queue) failingFor(group string) time.Duration {
 	return q.entries[group].failingFor(time.Now())
 }
 
-// failingFor returns how long the entry's rounds have kept failing. It returns 0 if the retry is long overdue, because the cause
-// may have ended. The entry may be nil.
+// failingFor returns how long the attempts to mirror the entry's group have kept failing. It returns 0 if the retry is long
+// overdue, because the cause may have ended. The entry may be nil.
 func (e *entry) failingFor(now time.Time) time.Duration {
 	if e == nil || e.backoff == 0 || now.Sub(e.due) > maxDeniedBackoff {
 		return 0
@@ -280,7 +284,8 @@ func (q *queue) status(group string) Status {
 	return s
 }
 
-// stats releases the lock now and then, because the commits of all shards need it. It may miss groups that come or go meanwhile.
+// stats returns the statistics of the queue. It releases the lock now and then, because the commits of all shards need the lock.
+// So it may miss groups that are added or removed meanwhile.
 func (q *queue) stats() (s Stats) {
 	const entriesPerLock = 1000
 	now, seen := time.Now(), 0

@@ -12,7 +12,7 @@ const (
 	maxBatch    = 500 // at a high rate
 )
 
-// pacer limits the rate of rounds. A caller pays after its batch, when it knows the cost.
+// pacer limits the rate of the mirror's rounds. A caller runs its batch first, and is charged afterwards, when the cost is known.
 type pacer struct {
 	mu   sync.Mutex
 	next time.Time // when all batches so far are paid
@@ -42,7 +42,7 @@ func (o outcome) timeAt(rate int) time.Duration {
 	return time.Duration(o.cost / float64(max(rate, 1)) * float64(time.Second))
 }
 
-// isSlow reports whether a batch that has just ended took longer than both slowBatch and its time at the rate.
+// isSlow reports whether a batch that has just ended took longer than slowBatch, and also longer than the rate allows for it.
 func (o outcome) isSlow(rate int) bool {
 	return time.Since(o.began)+o.throttle >= max(slowBatch, o.timeAt(rate))
 }
@@ -50,8 +50,8 @@ func (o outcome) isSlow(rate int) bool {
 // batchSize returns the number of groups in a batch: fewer at a very low rate, and more at a high one.
 func batchSize(rate int) int { return max(min(rate, normalBatch), min(rate/10, maxBatch), 1) }
 
-// requestsInFlight returns how many requests a batch may have in flight at one broker. A batch gets many connections only for a
-// command or at a high rate.
+// requestsInFlight returns how many requests a batch may have in flight at one broker. The number is high only if the batch runs
+// for a command, or if a high rate makes the batch large.
 func requestsInFlight(groups int, p purpose) int {
 	const fewest, groupsPerConnection = 8, 8
 	if p == command {

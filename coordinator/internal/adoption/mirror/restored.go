@@ -7,8 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// Unnoted returns the broker's offsets that differ from those of a restored group, and that were committed after the backup of
-// the mirror's record. The argument encoded is that record, and may be nil.
+// Unnoted returns the offsets that were committed at the broker after a backup, and that differ from the group's restored offsets
+// (own). The argument encoded is the mirror's record of the group from that backup, and may be nil.
 func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Offset) {
 	n := decodeNote(encoded)
 	isLater := func(o cluster.Offset) bool { return !n.covers(o) && !contains(own, o) }
@@ -16,7 +16,8 @@ func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Of
 		return nil
 	}
 	for _, o := range atBroker {
-		// The broker's group has changed, so a reset may also have led back to an offset that the note covers.
+		// A client has changed the group at the broker since the backup. So an offset below the restored one may come from a
+		// reset, even if the mirror's record lists that offset.
 		if restored, ok := find(own, o); isLater(o) || ok && o.Offset < restored.Offset {
 			later = append(later, o)
 		}
@@ -36,8 +37,9 @@ func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(
 // still count as the same write.
 const sameWrite = 2 * time.Second
 
-// MayBeNoted reports whether a commit at the broker may be one of the latest writes in the mirror's record. That is so if their
-// times match, or if the record has no such time. A false result means that it is a different commit, or that the clocks differ.
+// MayBeNoted reports whether a commit at the broker may be one of the mirror's own latest writes. It compares the time of the
+// commit with the times in the mirror's record, and also returns true if the record has no acknowledged write. If it returns
+// false, either the commit is a different one, or the clocks of kcoord and the broker differ.
 func MayBeNoted(encoded []byte, committed time.Time) bool {
 	n := decodeNote(encoded)
 	matches := func(at int64) bool { return committed.Sub(time.UnixMilli(at)).Abs() <= sameWrite }
@@ -50,8 +52,8 @@ func SinceBypass(encoded []byte, atBroker []cluster.Offset) []cluster.Offset {
 	return slices.DeleteFunc(slices.Clone(atBroker), func(o cluster.Offset) bool { return contains(n.atBypass, o) })
 }
 
-// Covering returns an updated record of the mirror that allows it to replace the offsets at the broker. The argument encoded is
-// the current record, and may be nil.
+// Covering returns a new version of the mirror's record of a group. The new record allows the mirror to overwrite the offsets in
+// atBroker. The argument encoded is the current record, and may be nil.
 func Covering(encoded []byte, own, atBroker []cluster.Offset) []byte {
 	n := decodeNote(encoded)
 	var copies, left []cluster.Offset

@@ -28,12 +28,13 @@ const (
 	resume
 )
 
-// isChange reports whether a round is the first attempt after a client's request.
+// isChange reports whether a round is the first attempt to copy a change that a client has made to the group.
 func (p purpose) isChange() bool { return p <= reset }
 
 const (
-	// A request that was forwarded before a take can reach the broker after it. A late JoinGroup leaves a member there
-	// until its session ends.
+	// A request that kcoord forwarded before it took a group over can reach the broker after the takeover. These constants say
+	// for how long such a request can explain a commit or a member at the broker. A late JoinGroup leaves a member there until
+	// its session ends.
 	lateCommits = 10 * time.Second
 	lateMembers = time.Minute
 
@@ -131,8 +132,9 @@ func (r *round) finish(ctx context.Context) {
 	}
 }
 
-// isJustTaken reports whether kcoord took the group over so recently that late requests to the broker can explain an apparent
-// bypass. A late commit may be ahead of kcoord's offset until its client has repeated it.
+// isJustTaken reports whether kcoord has only just taken the group over. If so, a commit or a member at the broker may come from
+// a request that kcoord forwarded earlier, and not from a client that bypasses kcoord. Such a late commit may be ahead of
+// kcoord's offset until its client has repeated the commit.
 func (r *round) isJustTaken() bool {
 	since := time.Since(time.UnixMilli(r.note.taken)).Abs()
 	if o, ok := r.foreign(); ok {
@@ -142,7 +144,8 @@ func (r *round) isJustTaken() bool {
 	return since < lateMembers
 }
 
-// foreign returns the first offset at the broker that the mirror must not replace.
+// foreign returns the first offset at the broker that another client seems to have committed. The mirror must not overwrite such
+// an offset.
 func (r *round) foreign() (cluster.Offset, bool) {
 	for _, o := range r.atBroker {
 		if r.note.covers(o) {
@@ -215,7 +218,8 @@ func (r *round) mirror(ctx context.Context) error {
 	return err
 }
 
-// adopt records the broker's offsets in the group's note. The caller must have checked that none of them is another client's.
+// adopt stores the broker's offsets in the mirror's record of the group (r.note). The caller must have checked that no other
+// client has committed any of them.
 func (r *round) adopt(now time.Time) {
 	copies, left := make([]cluster.Offset, 0, len(r.atBroker)), []cluster.Offset(nil)
 	mustBeEqual := !r.Exists || r.purpose >= flush
@@ -289,8 +293,8 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	return cmp.Or(first, r.save())
 }
 
-// writeOffsets commits offsets at the broker. The mirror's record of the group must already list them as sent. The argument
-// earlier contains the other commits that this record lists as sent.
+// writeOffsets commits offsets at the broker. The caller must already have added this commit to r.note.sent. The argument earlier
+// contains the other entries of r.note.sent.
 func (r *round) writeOffsets(ctx context.Context, offsets []cluster.Offset, earlier []write, now time.Time) error {
 	written, err := r.commit(ctx, offsets)
 	if isAnswer(err) {
@@ -333,7 +337,7 @@ func without(offsets, others []cluster.Offset) (rest []cluster.Offset) {
 	return rest
 }
 
-// save stores the note if it has changed.
+// save stores the mirror's record of the group (r.note) if that record has changed.
 func (r *round) save() error {
 	encoded := r.note.encode()
 	if bytes.Equal(encoded, r.Note) {

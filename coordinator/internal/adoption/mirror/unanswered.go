@@ -2,8 +2,8 @@ package mirror
 
 import "time"
 
-// Unanswered updates the mirror's record of a group after a request to the broker got no response while kcoord took the group
-// over. A flush then treats that request like a write of the mirror that may still arrive.
+// Unanswered notes in the mirror's record of a group that a request to the broker got no response. It is for requests that were
+// sent while kcoord took the group over. A flush then treats such a request like a write of the mirror that may still arrive.
 func Unanswered(encoded []byte, now time.Time) []byte {
 	n := decodeNote(encoded)
 	n.unanswered = now.UnixMilli()

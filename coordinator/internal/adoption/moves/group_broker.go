@@ -28,7 +28,7 @@ func (m *Groups) coordinatorOf(id string) cluster.RequestorFunc {
 	return cluster.CoordinatorOf(m.brokers(), groupName(id))
 }
 
-// brokerOf is like coordinatorOf, and explains the errors of its requests.
+// brokerOf is like coordinatorOf, but passes the error of a failed request through explainGroup.
 func (m *Groups) brokerOf(id string) cluster.RequestorFunc {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		resp, err := m.coordinatorOf(id).Request(ctx, req)
@@ -81,7 +81,8 @@ func (m *Groups) checkComplete(ctx context.Context, records *state.Group) error 
 	return nil
 }
 
-// describeCopy returns the broker's copy of a group. For a group with members of KIP-848, it fails unless the broker serves that protocol.
+// describeCopy returns the broker's copy of a group. If hasConsumers is true, the group's members use the consumer protocol
+// (KIP-848), and describeCopy fails unless the broker serves that protocol.
 func (m *Groups) describeCopy(ctx context.Context, id string, hasConsumers bool) (cluster.Presence, error) {
 	p, err := m.lookUp(ctx, id, cluster.Query{WithRights: true, ProbesConsumers: func(string, cluster.Presence) bool { return hasConsumers }})
 	switch {
@@ -93,8 +94,8 @@ func (m *Groups) describeCopy(ctx context.Context, id string, hasConsumers bool)
 	return p, err
 }
 
-// checkRight fails unless the account may remove members and commit offsets. Unless the description confirms that, it sends
-// a heartbeat without a member, which changes nothing.
+// checkRight fails unless kcoord's account has the right Read on the group, which it needs to remove members and commit offsets.
+// If described does not show that right, checkRight tests it with a heartbeat that names no member, and so changes nothing.
 func (m *Groups) checkRight(ctx context.Context, id string, described cluster.Presence) error {
 	if described.Allows(kmsg.ACLOperationRead) {
 		return nil

@@ -22,12 +22,12 @@ type notYet struct{ error }
 
 var errNotAtBroker = errors.New("the broker does not have this group")
 
-// errNoOffsetsTopic is the error of a new cluster, and of the broker of kcoord dev.
+// errNoOffsetsTopic occurs in a new cluster, and with the embedded broker of `kcoord dev`.
 var errNoOffsetsTopic = errors.New("the broker lists no topic __consumer_offsets, so kcoord cannot read any group from it")
 
-// check returns the reason why kcoord cannot take a group over, or nil. It runs before any request is held. An open transaction
-// is such a reason if it began before the log offset older; newer ones probably end in a moment. The report's Detail is a remark
-// to add to the plan.
+// check returns the reason why kcoord cannot take over a group, or nil. It runs before the takeover delays any client request. An
+// open transaction prevents the takeover only if it began before the log offset in the argument older. Newer transactions will
+// probably end in a moment. The report's Detail is a remark to add to the plan.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {
 	rep := Report{Name: id}
 	if t.CheckOffsetsReplicas != nil {

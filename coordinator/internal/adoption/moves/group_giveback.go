@@ -27,15 +27,19 @@ const (
 	// stoppedAtOnce is how many groups without clients are given back at once. It is high, so that more groups share each request
 	// and sync. Each give-back then takes longer, but no client waits for it.
 	stoppedAtOnce = 256
-	// maxDrain is longer than the default session timeout, so a dead member does not prevent a give-back.
+	// maxDrain is how long a give-back waits for the group's members to leave and for its transactions to end. It is longer than
+	// the default session timeout, so a dead member does not prevent a give-back.
 	maxDrain = time.Minute
-	// maxFlush limits the wait for the broker, before the move and while requests wait.
+	// maxFlush limits each of two waits for the broker during a give-back. The first comes before the move begins. The second is
+	// for writing the last offsets, while the group's requests are held.
 	maxFlush = 10 * time.Second
-	// maxSoon limits the groups that GiveBackSoon works on. After a refusal, it ignores a group for retrySoon.
+	// maxSoon limits the number of groups that GiveBackSoon works on at once. If the give-back of a group is refused,
+	// GiveBackSoon ignores that group for the time retrySoon.
 	maxSoon, retrySoon = 1024, 10 * time.Second
 )
 
-// The values of Move.Data describe the group before a give-back. They are stored, so they never change.
+// These values of Move.Data say which kind of members the group had before a give-back: none, classic members, or those of a
+// consumer group. The values are stored in the log, so they must not change.
 const (
 	wasStopped  = "stopped"
 	wasClassic  = "classic"
@@ -246,8 +250,8 @@ func (m *Groups) prepareGiveBack(ctx context.Context, id string, isGuarded bool)
 	return err
 }
 
-// flushEarly lets the mirror raise the broker's epoch of a consumer group before any request waits. That takes two requests
-// for each epoch that the mirror has not copied yet.
+// flushEarly makes the mirror raise a consumer group's epoch at the broker before the give-back holds any client request. This
+// can be slow: it takes two requests for each epoch by which the broker is behind kcoord.
 func (m *Groups) flushEarly(ctx context.Context, id string) error {
 	const fewEpochs, timeout = 16, time.Minute
 	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
@@ -285,7 +289,8 @@ func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (own
 	}
 }
 
-// hindrance returns a clause for an error, if kcoord itself may have kept the clients from finishing in time.
+// hindrance returns a suffix for the error of a give-back that has timed out. The suffix says why kcoord itself may have delayed
+// the clients, such as a full disk or a restart. It is "" if there is no such reason.
 func (m *Groups) hindrance(move ownership.Move) string {
 	if err := room.Check(m.Space); err != nil {
 		return "; " + err.Error()
@@ -345,7 +350,7 @@ func retryMirror(ctx context.Context, id string, try func(context.Context, strin
 	}
 }
 
-// keepGroup returns the phase that ends a give-back without moving the group.
+// keepGroup returns the final phase of a give-back that has failed. The group stays with kcoord.
 func keepGroup(reason error) ownership.Move {
 	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord, Problem: refusalText(reason)}
 }

@@ -9,15 +9,16 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// A streams group always stays at the broker. So a take only turns on kcoord's member check for its transactional commits, and an
-// operator's give-back turns that check off. A group with this check is called guarded: see package ownership.
+// A streams group always stays at the broker. So a command to take it over only turns on kcoord's check that its transactional
+// commits name a member. An operator's command to give it back turns that check off. A group with this check is called guarded:
+// see package ownership.
 
 // errOnlyGuard is the result of a plan that changes only whether a group is guarded.
 var errOnlyGuard = errors.New("the group stays at the broker")
 
-// planGuard plans the take of a streams group. It returns errOnlyGuard if the take can turn the member check on, and otherwise
-// the reason why it changes nothing. Streams members always send their member id with a commit, so only another client's commit
-// can be an obstacle.
+// planGuard plans a command to take over a streams group. It returns errOnlyGuard if the command can turn on the member check.
+// Otherwise it returns the reason why the command changes nothing. Streams members always send their member id with a commit, so
+// only another client's commit can be an obstacle.
 func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) error {
 	switch {
 	case seen.IsGuarded:
@@ -31,8 +32,9 @@ func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) 
 	return errOnlyGuard
 }
 
-// checkCured fails if kcoord has refused transactional commits of a broker's group, and taking the group over would drop the
-// offsets saved from before those refusals. It also works during the take, when the group does not count as guarded.
+// checkCured protects the offsets that kcoord has saved when it refused transactional commits of a broker's group. It fails if
+// taking the group over would drop these saved offsets. It also works while the group is being taken over, although the group
+// does not count as guarded then.
 func (m *Groups) checkCured(id string, status ownership.Status) error {
 	if len(membercheck.Decode(status.Records[ownership.Guard]).WithoutEnded(m.TopicIDs).Topics) > 0 {
 		return fmt.Errorf("%s: stop the refused producer first, and then run `%s`", refusedRisk, membercheck.CureCommand(id))

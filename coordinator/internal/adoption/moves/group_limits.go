@@ -62,7 +62,8 @@ func (m *Groups) readLimits(ctx context.Context, id string) (brokerLimits, error
 	return cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, minSession, maxSession, maxClassicSize, maxConsumerSize, assignors, migration)
 }
 
-// brokerLimits has the values of a broker's settings. A setting that the broker lacks limits nothing.
+// brokerLimits has the values of the settings with which a broker refuses members. If the broker lacks a setting, that limit is
+// not checked.
 type brokerLimits map[string]string
 
 func (l brokerLimits) check(d group.Drained) error {
@@ -81,7 +82,8 @@ func (l brokerLimits) check(d group.Drained) error {
 	if limit, has := l.number(size); has && int64(len(d.Members)) > limit {
 		return fmt.Errorf("it has %d members: raise the broker's %s", len(d.Members), size)
 	}
-	// If a classic member joins first, the others must be allowed to convert the group.
+	// If a classic member is the first to join at the broker, the group there is classic. The broker must then allow the members
+	// with the consumer protocol to convert it.
 	policy := strings.ToLower(l[migration])
 	if classics > 0 && classics < len(d.Members) && (policy == "disabled" || policy == "downgrade") {
 		return fmt.Errorf("it has members of both protocols: set the broker's %s to bidirectional", migration)
@@ -99,7 +101,8 @@ func (l brokerLimits) number(setting string) (_ int64, has bool) {
 	return n, err == nil
 }
 
-// lacksAssignor accepts an assignor's name, such as range, and the name of its class, such as RangeAssignor.
+// lacksAssignor reports whether the broker's list of assignors omits the named one. The list may give an assignor by its name,
+// such as range, or by its class, such as RangeAssignor.
 func (l brokerLimits) lacksAssignor(name string) bool {
 	list, has := l[assignors]
 	return has && !slices.ContainsFunc(strings.Split(strings.ToLower(list), ","), func(entry string) bool {

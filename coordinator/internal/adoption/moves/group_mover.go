@@ -49,7 +49,8 @@ var steps = map[ownership.Phase]string{
 type GroupOptions struct {
 	Owners *owners.Owners
 	Mirror *mirror.Mirror
-	// Watcher may be nil. A move waits briefly for it, so that it can tell the records of clients from those of kcoord.
+	// Watcher may be nil. A move waits briefly for the watcher, so that the watcher can tell the broker's records that clients
+	// have caused from those that kcoord has caused.
 	Watcher *watcher.Watcher
 	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
 	Ask      func(group.Request) (group.Response, error)
@@ -71,7 +72,8 @@ type Groups struct {
 	GroupOptions
 
 	atWork atomic.Int32 // the groups that commands check or move right now
-	// probes limits the checks that cannot share a request. They must leave connections for the groups whose requests wait.
+	// probes limits the concurrent checks that need a request of their own to the broker. The limit keeps connections free for
+	// the groups whose clients are waiting.
 	probes *semaphore.Weighted
 
 	mu     sync.Mutex
@@ -149,7 +151,8 @@ func askGroup[T any](m *Groups, req group.Request) (T, error) {
 	return typed, err
 }
 
-// wasEarly is the Data of a take that was undone because of an obstacle that may end by itself.
+// wasEarly marks an attempt to take over a group that was undone because of an obstacle that may end by itself. It is stored in
+// the field Data, so that the attempt can be repeated.
 const wasEarly = "early"
 
 var errRepeat = errors.New("the move was undone, and may succeed later")

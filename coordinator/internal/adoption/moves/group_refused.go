@@ -7,12 +7,13 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// The broker accepts commits without a member. So after a group is given back, the commits that kcoord refused would succeed, and
-// kcoord cannot check the next one.
+// refusedRisk is the warning for giving back a group whose transactional commits kcoord has refused. The broker accepts commits
+// that name no member. So the same commits would succeed there, and kcoord can no longer check them.
 const refusedRisk = "kcoord has refused its transactional commits, and the move drops the way back to their input"
 
-// checkRefused fails if kcoord has refused transactional commits of a group, and the operator has not yet run kcoord groups cure.
-// With force, it returns a warning for the plan instead, unless kcoord withholds the group's offsets from its consumers.
+// checkRefused fails if kcoord has refused transactional commits of a group, and the operator has not yet run `kcoord groups
+// cure`. With force, it returns a warning for the plan instead of an error. But even with force, it fails while kcoord withholds
+// the group's offsets from its consumers.
 func (m *Groups) checkRefused(id string, status ownership.Status, force bool) (note string, _ error) {
 	switch refused := membercheck.Decode(membercheck.Stored(status)).WithoutEnded(m.TopicIDs); {
 	case len(refused.Topics) == 0:

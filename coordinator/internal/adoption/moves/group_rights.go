@@ -38,8 +38,9 @@ func topicsOf(records *state.Group, taken group.Taken) []string {
 	return slices.Sorted(maps.Keys(topics))
 }
 
-// checkTopicRights fails unless the account may read some topics. kcoord must see a topic to assign it and to accept its
-// commits, and the mirror and a give-back commit its offsets at the broker.
+// checkTopicRights fails unless kcoord's account has the right Read on all given topics. kcoord must see a topic to assign its
+// partitions and to accept commits for it. It also needs the right to commit the offsets at the broker, when it copies them there
+// or gives the group back.
 func (m *Groups) checkTopicRights(ctx context.Context, id string, topics []string) error {
 	for some := range slices.Chunk(topics, topicsPerProbe) {
 		resp, err := cluster.ReadProbe(some).RequestWith(ctx, m.brokerOf(id))

@@ -71,7 +71,7 @@ func (s *source) catchUp(ctx context.Context) error {
 	return err
 }
 
-// freeze keeps the records unchanged while use runs.
+// freeze calls the function use, and keeps other goroutines from changing the source's records until it returns.
 func (s *source) freeze(ctx context.Context, use func() error) error {
 	if err := s.access.Acquire(ctx, 1); err != nil {
 		return err

@@ -24,21 +24,26 @@ import (
 )
 
 const (
-	// A take works on partitionsAtOnce partitions. In each, it moves either one group that is in use, or a batch of idle groups.
+	// Take works on up to partitionsAtOnce partitions of __consumer_offsets concurrently. In each partition, it moves either one
+	// group that is in use, or a batch of up to idleAtOnce idle groups.
 	partitionsAtOnce, idleAtOnce = cluster.FewCallers, 32
 	// patience is how long a take waits for a rebalance, a transaction or a member's heartbeat. It is longer than the
 	// longest heartbeat interval that Kafka's defaults allow.
 	patience = 20 * time.Second
 	// idleAfter is the time without requests after which a group counts as idle.
 	idleAfter = time.Minute
-	// While a take holds a group's requests, it waits up to maxPending for transactions, and up to maxCopy for the broker.
+	// kcoord holds a group's requests while it takes the group over from the broker. During that time, it waits up to maxPending
+	// for open transactions, and up to maxCopy for the broker.
 	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
-	// A move waits for the watcher up to maxFirstRead before it begins, and up to maxWatch while it holds the group's requests.
+	// These constants limit how long the move of a group waits for the watcher, which records the history of the broker's groups.
+	// maxFirstRead applies before the move begins, and maxWatch applies while the move holds the group's requests.
 	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
-	// maxAttempts limits how often one command makes the requests of a group wait. An attempt fails if it begins while a
-	// TxnOffsetCommit is in flight: the producer gets no response, so its offsets stay pending.
+	// maxAttempts limits how often one command tries to take over a group, because each attempt holds the group's requests. An
+	// attempt fails if it begins while a TxnOffsetCommit is in flight: the producer gets no response, so its offsets stay
+	// pending.
 	maxAttempts = 5
-	// maxRelease limits the attempts to remove the members at the broker. By then most sessions have ended anyway.
+	// maxRelease is how long kcoord keeps trying to remove a group's members at the broker after it has taken over the group.
+	// After this time, most of their sessions have expired anyway.
 	maxRelease = time.Minute
 )
 
@@ -98,7 +103,7 @@ func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, erro
 	return status, nil // the name counts as new for a moment
 }
 
-// taking is the work of one call of Take in one partition.
+// taking holds the state of one call of Take, for the groups in one partition of __consumer_offsets.
 type taking struct {
 	*Groups
 	*reporter
@@ -126,7 +131,7 @@ type round struct {
 	isLast bool
 }
 
-// run takes groups. Those that are not ready yet get another round.
+// run takes the groups over from the broker. If a group is not ready yet, run tries it again in a later round.
 func (t *taking) run(ctx context.Context, ids []string) error {
 	left := make([]*candidate, len(ids))
 	for i, id := range ids {
@@ -266,8 +271,8 @@ func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
 }
 
-// copy is the phase that stores the group. If it fails, it is undone instead of repeated, because the group's requests are
-// waiting.
+// copy is the phase that stores the broker's group in kcoord's log. If that fails, the move is undone rather than retried,
+// because the group's requests are waiting.
 func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) ownership.Move {
 	m.mu.Lock()
 	t := m.takes[id]
@@ -292,7 +297,8 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 
 func (t *taking) store(ctx context.Context, id string) error {
 	m, s := t.Groups, t.source
-	// A classic group is Stable only when its generation is in the log. So the state is asked for before the log is read.
+	// The broker reports a classic group as Stable only when its generation is in __consumer_offsets. So ask for the state first,
+	// and read that log afterwards.
 	began := time.Now()
 	described, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
 	if err != nil {
@@ -356,7 +362,8 @@ func (t *taking) storeRecords(ctx context.Context, records *state.Group, describ
 	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: mirror.Taken(offsets, time.Now())})
 }
 
-// release is the phase that removes the members at the broker. That also fences their requests that are still in flight.
+// release is the phase that removes the group's members at the broker. The broker then also rejects any of their requests that
+// are still in flight.
 func (m *Groups) release(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
 	err := m.removeMembers(ctx, id)
 	if move.IsResumed || errors.Is(err, cluster.ErrUnanswered) {

@@ -12,7 +12,8 @@ import (
 type Report struct {
 	Name   string
 	Status Status
-	// Detail is the cost of a planned move for its clients, the step of a running one, or the reason of a refusal.
+	// Detail depends on the status. For a planned move, it says how the move affects clients. For a running move, it names the
+	// current step. For a refused move, it gives the reason.
 	Detail string
 	State  string        // at the old owner; "" if it is not known
 	Held   time.Duration // how long requests have waited for a finished move

@@ -77,12 +77,13 @@ var errNoAnswer = errors.New("the broker has not answered InitProducerId")
 // answers UNSUPPORTED_VERSION once, and then CONCURRENT_TRANSACTIONS until it restarts.
 const unblock = "if the cluster was downgraded to transaction.version 0, upgrade that feature to 1, and restart the brokers"
 
-// initAtBroker sends an InitProducerId that names the given producer, and waits until an open transaction is aborted. It
-// repeats only requests that the broker has answered.
+// initAtBroker sends the broker an InitProducerId that names the given producer. If a transaction is open, it retries until the
+// broker has aborted that transaction. It never retries a request that got no response.
 func (m *Txns) initAtBroker(ctx context.Context, id string, as txn.Producer, timeout time.Duration) (txn.Producer, error) {
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
-	// The last request needs time for its response. Otherwise it would count as one that may still arrive.
+	// Stop retrying early, so that the last request has time for its response. kcoord would have to assume that an unanswered
+	// request can still reach the broker later.
 	lastAttempt := time.Now().Add(initTimeout - 2*time.Second)
 	for {
 		req := kmsg.NewPtrInitProducerIDRequest()
@@ -171,7 +172,8 @@ func (m *Txns) lateInit(ctx context.Context, id string) (current txn.Producer, l
 	return f.producer, late, err
 }
 
-// checkNoLateInit fails if a request of kcoord could still fence the producer at the broker.
+// checkNoLateInit fails if kcoord has sent an InitProducerId that got no response and may still arrive. That request could fence
+// the producer at the broker.
 func (m *Txns) checkNoLateInit(ctx context.Context, id string) error {
 	_, late, err := m.lateInit(ctx, id)
 	if err == nil && !late.At.IsZero() {
@@ -181,7 +183,8 @@ func (m *Txns) checkNoLateInit(ctx context.Context, id string) error {
 	return err
 }
 
-// checkWrite fails unless kcoord's account may initialise an id. Its request names no producer, so it changes nothing.
+// checkWrite fails unless kcoord's account has the right Write on a transactional id, which InitProducerId needs. It tests the
+// right with an EndTxn that names no producer, and so changes nothing.
 func (m *Txns) checkWrite(ctx context.Context, id string) error {
 	req := &kmsg.EndTxnRequest{Version: 2, TransactionalID: id, ProducerID: -1, ProducerEpoch: -1}
 	resp, err := req.RequestWith(ctx, cluster.CoordinatorOf(m.Owners.Cluster, txnName(id)))
@@ -297,7 +300,7 @@ func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsPr
 	if err != nil || !mayUseVersion2 {
 		return err
 	}
-	// Below version 4, brokers omit the supported features that have a level 0.
+	// Ask with version 4, because in earlier versions brokers omit each supported feature whose lowest level is 0.
 	req := &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "kcoord", ClientSoftwareVersion: "1"}
 	resp, err := req.RequestWith(ctx, cluster.Broker(m.Owners.Cluster, cluster.AnyBroker))
 	if err != nil {

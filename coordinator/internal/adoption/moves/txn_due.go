@@ -67,8 +67,9 @@ func (m *Txns) moveDue(id string, to ownership.Owner, asked, issued txn.Producer
 	return err == nil, err
 }
 
-// checkStillDue fails if the move is no longer pending, or if the producer has changed. It runs while the move holds the id's
-// requests. So a command that cancels the move either stops it in time, or sees that it is running.
+// checkStillDue fails if a transactional id no longer waits for this change of owner (a move), or if its producer has changed. It
+// runs after the move has begun to delay all requests for the id. So a command that cancels the move either comes early enough
+// for this check, or sees that the move is running.
 func (m *Txns) checkStillDue(id string, to ownership.Owner, d txnData, f txnFacts) error {
 	notes, err := m.note(txn.NoteMove{TransactionalID: id})
 	if err == nil && (notes.WaitsFor != to || f.producer != d.Former.Producer) {
@@ -77,8 +78,8 @@ func (m *Txns) checkStillDue(id string, to ownership.Owner, d txnData, f txnFact
 	return err
 }
 
-// Notes returns what kcoord has stored about the moves of some transactional ids. If ids is empty, it covers all ids that have
-// such a record. The function send works like Txns.Txn.
+// Notes returns what kcoord has stored about the changes of owner of some transactional ids. If ids is empty, it covers all ids
+// that have such a record. The function send passes a request to the id's shard, like Txns.Txn.
 func (m *Txns) Notes(send func(txn.Request) (txn.Response, error), ids ...string) (map[string]txn.MoveNotes, error) {
 	if len(ids) == 0 {
 		err := m.Owners.EachRecord(entity.Txn, func(id, label string) {

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// retryAfter is the pause after a waiting move has failed, so that it does not slow down each transaction.
+	// retryAfter is the pause between a failed attempt of a pending move and the next attempt. Without it, the move would slow
+	// down each transaction.
 	retryAfter = 10 * time.Second
 	// clientRetry is the time in which a producer repeats a failed request. A later request counts as a new one.
 	clientRetry = time.Minute
@@ -42,13 +43,14 @@ func (f *failures) add(id string, err error) {
 	f.byID[strings.Clone(id)] = latest
 }
 
-// allowsAttempt notes a producer's request, and reports whether it may begin the move.
+// allowsAttempt notes a producer's request, and reports whether this request may trigger an attempt to move the transactional id.
 func (f *failures) allowsAttempt(id string, isStart bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	latest := f.byID[id]
 	if time.Since(latest.interrupted) < clientRetry {
-		// If each retry began another slow move, the producer would never get its response.
+		// The producer is repeating a request that got an error during the previous attempt to move. If each retry began another
+		// slow attempt, the producer would never get its response.
 		f.byID[strings.Clone(id)] = failure{at: time.Now(), reason: latest.reason}
 		return false
 	}

@@ -27,7 +27,8 @@ const (
 	pollInterval = 25 * time.Millisecond
 	// abortDelay is the time that a coordinator may need to abort a transaction after its timeout.
 	abortDelay = 20 * time.Second
-	// commandWait is how long a command waits for producers, before it leaves their ids waiting.
+	// commandWait is how long a command waits for the producers' requests that trigger the moves. After that, the command
+	// returns, and the remaining moves stay pending.
 	commandWait = 5 * time.Second
 )
 
@@ -106,7 +107,8 @@ func (m *Txns) Move(ctx context.Context, ids []string, c TxnCommand, report func
 	return m.awaitProducers(ctx, waiting, c.To, report)
 }
 
-// awaitProducers reports the ids that move within commandWait, and then those that still wait.
+// awaitProducers waits up to commandWait for pending moves, and reports each transactional id that gets its new owner. Then it
+// reports the ids whose moves are still pending.
 func (m *Txns) awaitProducers(ctx context.Context, waiting []Report, to ownership.Owner, report func(Report)) error {
 	for end := time.Now().Add(commandWait); len(waiting) > 0 && time.Now().Before(end); {
 		if err := wait.Sleep(ctx, 4*pollInterval); err != nil {
@@ -249,8 +251,8 @@ func (v *txnMove) cancelOpposite() (bool, error) {
 	return true, err
 }
 
-// unlessMoved returns r, unless r is a refusal and a pending move has meanwhile given the id the requested owner. Then it reports
-// success instead.
+// unlessMoved turns a refusal into a success if the transactional id has the requested owner by now, because a pending move has
+// finished. It returns any other report unchanged.
 func (v *txnMove) unlessMoved(ctx context.Context, r Report) Report {
 	if r.Status != Refused {
 		return r
@@ -264,7 +266,7 @@ func (v *txnMove) unlessMoved(ctx context.Context, r Report) Report {
 	return v.result(Moved, "")
 }
 
-// runNow moves the id after its open transaction.
+// runNow waits until the open transaction of the id has ended, and then moves the id to the new owner.
 func (v *txnMove) runNow(ctx context.Context, f txnFacts) Report {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout+abortDelay)
 	defer cancel()
@@ -335,7 +337,8 @@ func (v *txnMove) checkNoBypass(f txnFacts) error {
 		oldest--
 	}
 	hasPassed := notes.Passed.ID == f.producer.ID && notes.Passed.Epoch >= oldest
-	// The shard forgets an idle id, so only an open or recent transaction proves a bypass.
+	// The shard forgets that it has forwarded a producer's requests once the id is idle. So only an open or recent transaction
+	// proves that the producer bypasses kcoord.
 	if err == nil && !hasPassed && f.started.After(v.Started) && (f.status.Open() || time.Since(f.started) < 10*time.Second) {
 		return errors.New("its producer bypasses kcoord, and would be fenced: point it at kcoord")
 	}
@@ -347,7 +350,7 @@ type moveProblem string
 
 func (p moveProblem) Error() string { return string(p) }
 
-// errOpen is the reason why a move is undone and tried again.
+// errOpen means that a transaction began while its id was changing owners. The move is then undone and tried again.
 var errOpen = moveProblem("a transaction has begun")
 
 // drain waits until no transaction is open.
@@ -372,7 +375,8 @@ func (v *txnMove) drain(ctx context.Context) error {
 // errInterrupted means that a move may still be running.
 var errInterrupted = errors.New("the move was interrupted, and kcoord will finish or undo it")
 
-// drive logs the move, and waits for its end. It returns nil if the id has moved.
+// drive writes the first phase of the move to the log, and waits until the move has ended. It returns nil if the transactional id
+// has its new owner.
 func (v *txnMove) drive(ctx context.Context, d txnData) error {
 	first := nextTxnPhase(phaseCheck, d)
 	first.To = v.To

@@ -24,8 +24,9 @@ const (
 	phaseRelease ownership.Phase = "release"
 )
 
-// produceDelay lets a Produce arrive that was forwarded just before the hold. In transaction version 2 it begins a
-// transaction. If it is even later, the fence aborts or refuses it.
+// produceDelay is a short wait after kcoord has begun to hold back the requests of a transactional id. It lets a Produce that was
+// forwarded just before reach the broker, because in transaction version 2 a Produce begins a transaction. If the Produce arrives
+// even later, fencing the producer aborts or refuses it.
 const produceDelay = 100 * time.Millisecond
 
 // firstEpoch is the lowest epoch of a producer that a move issues. Epoch 0 tells a client that the id was unused.
@@ -36,8 +37,8 @@ type txnData struct {
 	Former  txn.Former    `json:"former"`
 	Timeout time.Duration `json:"timeout"`
 	Next    txn.Producer  `json:"next"`
-	// IsDue means that a producer's request has triggered this pending move. The producer is waiting for the response, which
-	// would have given it Former.Producer.
+	// IsDue means that the move was postponed until the producer sends a request, and that this request has arrived. The producer
+	// is still waiting for the response. Without the move, that response would contain Former.Producer.
 	IsDue bool `json:"due,omitempty"`
 }
 
@@ -54,8 +55,8 @@ func lastTxnPhase(owner ownership.Owner, problem error) ownership.Move {
 	return m
 }
 
-// undo ends a move, and leaves the id with its old owner. For a move that a producer's request has triggered, undo records the
-// problem itself, because MoveIfDue may have returned already.
+// undo cancels the move of a transactional id between kcoord and the broker, so the id stays with its old owner. If a producer's
+// request has triggered the move, undo also records the problem. MoveIfDue cannot do that, because it may have returned already.
 func (m *Txns) undo(id string, d txnData, owner ownership.Owner, problem error) ownership.Move {
 	if d.IsDue {
 		m.failed.add(id, problem)
@@ -139,9 +140,10 @@ func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData
 	}
 	previous := txn.Producer{ID: f.producer.ID, Epoch: f.producer.Epoch - 1}
 	if f.status == state.Empty {
-		// The previous epoch belongs either to a zombie, or to a producer that has lost the response to its InitProducerId.
-		// Repeating that request tells them apart: the broker refuses a zombie, and otherwise repeats its response. If the broker
-		// does not answer, the take must continue, because a late request is only harmless while kcoord owns the id.
+		// A producer that still has the previous epoch is either a zombie, or has lost the response to its InitProducerId. To
+		// tell which, repeat that request: the broker refuses a zombie, and otherwise repeats its response. If the broker does
+		// not answer, continue to take over the transactional id. The request may still reach the broker later, and that is
+		// harmless only while kcoord owns the id.
 		again, err := m.initAtBroker(ctx, id, previous, f.timeout)
 		if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, errNoAnswer) || err == nil && again != f.producer {
 			return d, nil
@@ -153,7 +155,8 @@ func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData
 	return d, nil
 }
 
-// prepareGiveBack gets the producer id at the broker. That also fences the producers from before the id was taken.
+// prepareGiveBack sends InitProducerId to the broker, to get the producer id that the transactional id will have there. The
+// request also fences the producers that used the broker before kcoord took over the transactional id.
 func (m *Txns) prepareGiveBack(ctx context.Context, id string, d txnData) (txnData, error) {
 	f, err := m.describeOwn(id)
 	switch {

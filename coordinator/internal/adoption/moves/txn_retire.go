@@ -103,7 +103,8 @@ func (m *Txns) retire(ctx context.Context, c RetireCommand, r *Retirement) error
 	return nil
 }
 
-// fenceAll fences the producers of an id at the broker, and then at kcoord. So a repeated command completes an interrupted one.
+// fenceAll fences the producers of a transactional id, first at the broker and then at kcoord. With this order, running an
+// interrupted command again completes it.
 func (m *Txns) fenceAll(ctx context.Context, c RetireCommand, r *Retirement) error {
 	atBroker, err := m.retireAtBroker(ctx, r, c.DryRun)
 	if err != nil || c.DryRun {
@@ -118,11 +119,13 @@ func (m *Txns) fenceAll(ctx context.Context, c RetireCommand, r *Retirement) err
 	return err
 }
 
-// retireAtBroker fences the broker's record of an id, which a take also leaves there. It returns the producer of that record
-// afterwards, or NoProducer without a record.
+// retireAtBroker fences the producers of a transactional id at the broker. The broker keeps a record of the id even after kcoord
+// has taken the id over. retireAtBroker returns the producer that this record has afterwards, or NoProducer if there is no
+// record.
 //
-// The broker keeps the version of an id's latest transaction, even through an InitProducerId. It cannot write such a record at
-// transaction.version 0, so no producer could start with the id. Only a transaction of the older protocol resets that version.
+// The broker's record also stores the transaction version of the id's latest transaction, and InitProducerId does not reset it.
+// After a downgrade to transaction.version 0, the broker cannot write such a record, so no producer could start with the id. Only
+// a transaction of the older protocol resets the stored version, so retireAtBroker runs an empty one.
 func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool) (txn.Producer, error) {
 	if m.Owners.Cluster == nil {
 		return state.NoProducer, nil
@@ -147,12 +150,13 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 	if err := m.abortEmptyTxn(ctx, r.ID, own); err != nil {
 		return own, fmt.Errorf("its producers are fenced, but the broker has not reset its transaction version, so run the command again: %w", err)
 	}
-	// Initialize the id once more. Otherwise the broker would mistake an abort with the fenced epoch for a retry of kcoord's
-	// abort, and would tell the fenced producer the current epoch.
+	// Send InitProducerId once more. Otherwise, if a fenced producer sent an abort, the broker would mistake it for a retry of
+	// kcoord's abort, and would tell that producer the current epoch.
 	return m.initAtBroker(ctx, r.ID, state.NoProducer, txn.RetiredTimeout)
 }
 
-// abortEmptyTxn begins and aborts a transaction of the older protocol. It has no partitions, so it needs no right on a topic.
+// abortEmptyTxn begins and aborts a transaction at the broker, with the protocol from before transaction version 2. The
+// transaction has no partitions, so kcoord needs no right on a topic.
 func (m *Txns) abortEmptyTxn(ctx context.Context, id string, p txn.Producer) error {
 	broker := cluster.CoordinatorOf(m.Owners.Cluster, txnName(id))
 	add := &kmsg.AddPartitionsToTxnRequest{Version: 2, TransactionalID: id, ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}

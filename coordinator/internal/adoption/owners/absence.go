@@ -50,8 +50,8 @@ func (l *lookup) confirmAbsence(ctx context.Context, live []int32) (bool, error)
 	return true, nil
 }
 
-// findOnDisks reports whether a broker has a log of a topic, and whether all have answered. That needs Describe on the
-// cluster, which is optional.
+// findOnDisks asks the live brokers whether they store a partition of a topic. isStored means that one of them does, and isKnown
+// means that all have answered. The request needs the right Describe on the cluster, which kcoord's account need not have.
 func findOnDisks(ctx context.Context, s cluster.Sender, topic string, live []int32) (isStored, isKnown bool) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

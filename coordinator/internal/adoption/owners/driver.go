@@ -20,9 +20,9 @@ import (
 const (
 	firstBackoff = 20 * time.Millisecond
 	maxBackoff   = time.Second
-	// A restore can log a move for a great many groups and transactional ids. The driver works on restoredAtOnce of them at a
-	// time, and also on those that clients ask for. If such a move fails while more than maxFailing moves are running, it gives
-	// up its slot to another one.
+	// A restore can log a change of owner for a great many groups and transactional ids. The driver works on restoredAtOnce of
+	// these at a time, plus those that clients are waiting for. If one of them fails while more than maxFailing are running, it
+	// gives up its slot.
 	restoredAtOnce, maxFailing = 64, 32
 )
 
@@ -45,7 +45,7 @@ type driver struct {
 	logged  [1024]chan struct{} // by the hash of an id: closed and removed after each logged phase
 }
 
-// run is a move that the driver is working on.
+// run is a change of owner that the driver is working on.
 type run struct {
 	logged ownership.Move // the latest phase; guarded by driver.mu
 	ended  chan struct{}
@@ -57,8 +57,8 @@ type run struct {
 // must not block, and may be called after Move has returned.
 type Progress func(m ownership.Move, err error)
 
-// nextPhase returns a channel that is closed when the move of a group or transactional id logs its next phase. Several of them
-// may share a channel.
+// nextPhase returns a channel that is closed when the change of owner for a group or transactional id logs its next phase.
+// Different groups or ids may share a channel.
 func (d *driver) nextPhase(name entity.Name) <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -88,7 +88,8 @@ func (w *Owners) Prefer(name entity.Name) {
 	}
 }
 
-// Start resumes the logged moves. From then on, it also resumes those that have stopped before their end.
+// Start resumes the unfinished changes of owner that the logs contain. From then on, it also resumes any change of owner that
+// stops before it is finished.
 func (w *Owners) Start(m Moves) {
 	d := &w.driver
 	d.moves = m
@@ -111,8 +112,8 @@ func (w *Owners) Start(m Moves) {
 	})
 }
 
-// resumeAll drives the logged moves that are not running. It returns when the last one has begun. It lists one shard at a
-// time, because a restore logs a move for each name.
+// resumeAll starts the unfinished changes of owner that are in the logs but not running. It returns when the last one has begun.
+// It lists one shard at a time, because a restore logs such a change for every group and transactional id.
 func (w *Owners) resumeAll() (hasMoves bool, err error) {
 	slots := make(chan struct{}, restoredAtOnce)
 	for _, kind := range []entity.Kind{entity.Txn, entity.Group} {
@@ -126,8 +127,8 @@ func (w *Owners) resumeAll() (hasMoves bool, err error) {
 	return hasMoves, err
 }
 
-// resume runs the logged moves of some groups or transactional ids. Each move occupies a slot until it has left the phase
-// Restored.
+// resume continues the unfinished changes of owner for some groups or transactional ids. The channel slots limits how many run at
+// once. A change frees its slot as soon as it is past the phase Restored.
 func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 	for _, name := range names {
 		select {
@@ -291,7 +292,8 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 	return m, err
 }
 
-// log makes a phase durable, and wakes the requests that wait.
+// log writes the current phase of a change of owner to the shard's log. When the phase is durable, it wakes the requests that
+// wait for it.
 func (w *Owners) log(name entity.Name, m *ownership.Move, isFirst bool) error {
 	m.Stamp = w.newStamp()
 	resp, err := w.ask(w.ctx, name, ownership.Log{Name: name, Move: *m, IsFirst: isFirst})

@@ -12,8 +12,8 @@ import (
 // listTimeout limits a question to all brokers, because a client waits.
 const listTimeout = 500 * time.Millisecond
 
-// list asks all brokers for their groups or transactional ids. It is for brokers without the internal topic: Kafka has none in
-// that case, so list ignores errors, but other implementations of the protocol store them elsewhere.
+// list asks all brokers for their groups or transactional ids. It is used if the cluster lacks the internal topic. Kafka then has
+// no such groups or ids, so list ignores errors. But other implementations of the protocol store them outside that topic.
 func list(ctx context.Context, s cluster.Sender, kind entity.Kind, live []int32) map[string]bool {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

@@ -32,9 +32,10 @@ const (
 
 // Shards gives access to the shards of groups and to those of transactional ids.
 type Shards interface {
-	// Offer is shard.Shard.Offer at the shard of a name.
+	// Offer calls shard.Shard.Offer on the shard that holds a group or transactional id.
 	Offer(name entity.Name, req ownership.Request, reply func(any, error)) error
-	// Keys returns shard.Shard.PrivateKeys of each shard of a kind.
+	// Keys returns the method shard.Shard.PrivateKeys of each shard. The kind selects the shards of groups, or those of
+	// transactional ids.
 	Keys(kind entity.Kind) []Keys
 }
 
@@ -48,8 +49,8 @@ type Options struct {
 	NoteMoves func() error
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
 	Connect func() (s cluster.Sender, disconnect func())
-	// LogHasOffsets reports whether the broker may have offsets of a group that its coordinator does not find. The
-	// answer includes all that the broker had acknowledged before the time since.
+	// LogHasOffsets reports whether the broker's log may contain offsets of a group, although the broker's coordinator does not
+	// find the group. The answer covers all commits that the broker had acknowledged before the time in the argument since.
 	LogHasOffsets func(ctx context.Context, group string, since time.Time) (bool, error)
 	Log           zerolog.Logger
 }
@@ -115,9 +116,11 @@ func (w *Owners) Check() error {
 
 func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Add(1)) }
 
-// Await retries a request that a shard has deferred with the error why. It finds the owner of the group or transactional id, or
-// waits for its move, and calls offer until the shard accepts the request. It returns ownership.ErrOff if kcoord is the owner
-// without asking the broker. All other errors wrap shard.ErrFailed, because all clients retry after NOT_COORDINATOR.
+// Await retries a request that a shard has deferred. The argument why is the shard's error. Await finds out who owns the group or
+// transactional id, or waits until a change of its owner has ended. It then calls offer until the shard accepts the request.
+//
+// It returns ownership.ErrOff if kcoord owns the id without having to ask the broker. All other errors wrap shard.ErrFailed.
+// Clients get NOT_COORDINATOR for that error, and all of them retry.
 func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer func() error) error {
 	return w.awaitUntil(ctx, time.Now().Add(maxHold), name, why, offer)
 }
@@ -163,7 +166,8 @@ func (w *Owners) Covers(name entity.Name) bool {
 	return isValid && len(name.ID) <= maxID && w.Check() == nil
 }
 
-// find decides the owner of a group or transactional id that kcoord does not have, and tells its shard.
+// find decides whether kcoord or the broker owns a group or transactional id that is new to kcoord. It tells the id's shard the
+// result.
 func (w *Owners) find(ctx context.Context, deadline time.Time, name entity.Name) error {
 	left := w.left.Load()[name.Kind]
 	atBroker := left != nil && left.MatchString(name.ID)
@@ -206,7 +210,8 @@ func (w *Owners) ask(ctx context.Context, name entity.Name, req ownership.Reques
 	return w.askUntil(ctx, time.Now().Add(maxHold), name, req)
 }
 
-// askUntil is like ask, but waits for the broker or for a move only until a deadline. It waits for the disk without a limit.
+// askUntil is like ask, with a deadline. The deadline limits the wait for the broker's answer, and for the end of a change of
+// owner. It does not limit the wait for the disk.
 func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.Name, req ownership.Request) (any, error) {
 	type result struct {
 		resp any
@@ -290,8 +295,9 @@ func (w *Owners) Write(ctx context.Context, name entity.Name, records ...ownersh
 	return err
 }
 
-// EachRecord visits the id and the label of all private records of a kind, except moves. It reads them from the disk. It
-// returns only the first error, because shards usually fail for one reason.
+// EachRecord visits kcoord's own (private) records about all groups, or about all transactional ids. It passes the id and the
+// label of each record, and skips the records of moves between owners. It reads from the disk. If several shards fail, it returns
+// only the first error, because they usually fail for the same reason.
 func (w *Owners) EachRecord(kind entity.Kind, visit func(id, label string)) (err error) {
 	for _, keys := range w.o.Shards.Keys(kind) {
 		err = cmp.Or(err, keys.Parse(ownership.RecordPrefix, visit))

@@ -51,8 +51,8 @@ func (l *changeLog) since(number int64) (ids []string, next int64, isKnown bool)
 }
 
 // ChangedGroups visits the groups that may have events other than samples in the time range of a query. It may visit a group more
-// than once. The cursor is 0, or the result of an earlier call. With such a result, it usually visits only the groups with newer
-// events, and reads nothing from disk.
+// than once. Pass 0 as the cursor, or the cursor that an earlier call has returned. With an earlier cursor, ChangedGroups usually
+// visits only the groups with newer events, and reads nothing from disk.
 func (k *Keeper) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
 	stores := k.stores[:len(k.groups)]
 	if err := awaitDurable(ctx, stores...); err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// The streams that the keeper writes. Each record is a chunk. The values are stored, so they never change.
+// These are the streams that the Keeper writes. Each of their records is a chunk. The constants are stored on disk, so they must
+// never change.
 const (
 	recentSamples                = history.RecentSamples // one small record for each name, which each new sample rewrites
 	olderSamples  history.Stream = 's'                   // the full records of recentSamples, and the samples that a walk has packed

@@ -21,8 +21,8 @@ func compareEvents(a, b event) int {
 	return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.sequence, b.sequence))
 }
 
-// isMinor reports whether an event can be dropped while older entries are kept. Without it, a restore may use an older position,
-// but skips no records.
+// isMinor reports whether an event can be dropped even though older entries are kept. If such an event is missing, a restore of
+// offsets may choose an older offset, but it never makes the group skip records.
 func isMinor(value []byte) bool {
 	e, ok := history.DecodeEvent(value)
 	isSafeToLose := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed

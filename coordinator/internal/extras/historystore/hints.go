@@ -45,8 +45,8 @@ func (h *hint) hasRebalances(now int64, count int) bool {
 const (
 	// maxExpiries limits the groups that are remembered because of an expiry. A million groups can expire at once.
 	maxExpiries = 10_000
-	// maxCommitBytes limits the total size of the commits that wait for TakeNews. Commits beyond the limit are not compared with
-	// the logs of their topics.
+	// maxCommitBytes limits the total size of the commit events that are queued for TakeNews. Further commits are not queued, so
+	// their offsets are not compared with the logs of their topics.
 	maxCommitBytes = 4 << 20
 )
 
@@ -135,8 +135,9 @@ func (h *hints) prune() {
 	h.pruneAt = 2*len(h.groups) + 1000
 }
 
-// Unusual returns the groups with many recent rebalances. With resets, it adds those that may have a recent mistake. The first
-// call reads the stored events. After an error, the result may lack groups, and the next call continues.
+// Unusual returns the groups with many recent rebalances. If withResets is true, it also returns the groups whose offsets may
+// have been changed by mistake recently. The first call reads the stored events. If that fails, the result may lack groups, and
+// the next call continues to read.
 func (k *Keeper) Unusual(ctx context.Context, withResets bool) (ids []string, err error) {
 	err = k.loadHints(ctx)
 	h, now := &k.hints, time.Now().UnixMilli()
@@ -151,8 +152,8 @@ func (k *Keeper) Unusual(ctx context.Context, withResets bool) (ids []string, er
 	return ids, err
 }
 
-// loadHints adds the stored events, which include those of earlier starts and leaders. Events written since this start are
-// counted twice, which only causes a needless read.
+// loadHints builds the hints from the stored events, which include those of earlier runs and earlier leaders. An event that this
+// node has written since its start is counted twice. At worst, that causes a needless read of the group's history.
 func (k *Keeper) loadHints(ctx context.Context) error {
 	h, since := &k.hints, time.Now().Add(-diagnosis.ResetWindow)
 	h.loading.Lock()

@@ -19,7 +19,8 @@ import (
 
 // Config contains the settings history.*. Zero numbers stand for the defaults.
 type Config struct {
-	// Enabled lets the machines write events and report changed groups. An existing history expires in either case.
+	// Enabled makes the state machines write events, and report the groups that have changed. An existing history expires whether
+	// or not Enabled is set.
 	Enabled        bool
 	Retention      time.Duration
 	MaxBytes       int
@@ -28,7 +29,8 @@ type Config struct {
 
 // Stats describes the history of a node.
 type Stats struct {
-	// Bytes estimates the size on disk. Until the first walk has ended, it counts only what this node has written.
+	// Bytes estimates the size on disk. Until the first scan of the whole history has ended, it counts only the bytes that this
+	// node has written.
 	Bytes         int64
 	Samples       int64 // written by this node
 	DroppedEvents int64 // deleted by this node before they had expired
@@ -82,7 +84,8 @@ func (k *Keeper) Configure(c Config) {
 	}
 }
 
-// Run samples and walks until the context ends.
+// Run does the background work until the context ends. It samples the offsets of groups, and periodically scans the history to
+// pack and trim it.
 func (k *Keeper) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { k.keepSampling(ctx) })

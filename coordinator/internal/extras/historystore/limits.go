@@ -12,7 +12,8 @@ type limits struct {
 	share  int64 // the most that the name may take on disk
 }
 
-// limits returns the limits of this moment. Callers that need only the dates pass the share 0.
+// limits returns the current limits on the age and the size of a history. share is the most disk space that one group or
+// transactional id may take. Callers that need only the age limits pass 0.
 func (k *Keeper) limits(share int64) limits {
 	const minFuture = 24 * time.Hour // a crash can hide some minutes of a jump
 	retention, now := k.config.Load().Retention, time.Now()
@@ -33,8 +34,8 @@ func (l limits) isExpired(at int64) bool { return at < l.expiry || (l.future != 
 // Expiry returns the date before which entries have expired.
 func (k *Keeper) Expiry() time.Time { return time.UnixMilli(k.limits(0).expiry) }
 
-// LatestDate returns the latest possible value of the current date. It assumes that the clock was right at some moment in the
-// recent past, no longer ago than within.
+// LatestDate returns an upper bound for the true current time, in case the clock is wrong now. It assumes that the clock was
+// right at some moment during the last period of the length within.
 func (k *Keeper) LatestDate(within time.Duration) time.Time {
 	_, latest := k.dates.Range(within)
 	return latest

@@ -13,13 +13,14 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// pauseStream has one record in the first shard. Its key is the prefix, and its value has two varints for each pause.
+// pauseStream stores the periods in which the history was off (pauses). It has a single record, in the first shard. The record's
+// key is the stream's prefix, and its value has two varints for each pause.
 const pauseStream history.Stream = 'o'
 
 // pause is a time during which the history was off, in milliseconds. The field until is 0 while it lasts.
 type pause struct{ since, until int64 }
 
-// recording says whether this node records a history, and since when that is so.
+// recording says whether the history is on or off at this node, and since when.
 type recording struct {
 	isOn    bool
 	since   atomic.Int64  // in milliseconds
@@ -41,8 +42,9 @@ func (r *recording) applyTo(stored []pause) []pause {
 	return all
 }
 
-// Passed tells the keeper that the watcher has read a change made at the given time. If the history is off, the keeper extends
-// the recorded pause back to that time, even if kcoord was not running then. Only one goroutine may call Passed.
+// Passed tells the keeper that the watcher has read a change that was made at the given time. If the history is off, that change
+// is not recorded. So the keeper moves the start of the current gap in the history back to that time, even if kcoord was not
+// running then. Only one goroutine may call Passed.
 func (k *Keeper) Passed(millis int64) {
 	if r := &k.recording; !r.isOn && millis < r.since.Load() {
 		r.since.Store(millis)
@@ -77,8 +79,8 @@ func (k *Keeper) loadPauses() (all []pause, err error) {
 	return all, err
 }
 
-// keepPauses stores each time at which the history is turned off or on. It logs no failure, because the periodic walks run into
-// the same failures.
+// keepPauses stores each time at which the history is turned off or on. It does not log its errors, because the periodic scans of
+// the history run into the same errors.
 func (k *Keeper) keepPauses(ctx context.Context) {
 	for ctx.Err() == nil {
 		var retry <-chan time.Time

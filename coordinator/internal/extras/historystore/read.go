@@ -14,14 +14,16 @@ import (
 )
 
 const (
-	// maxChanges limits the memory of a read. It applies to the samples, and separately to the exact events.
+	// maxChanges limits the number of offset changes in a read, and so its memory. The limit applies separately to the periodic
+	// samples and to the other events.
 	maxChanges = 200_000
-	// An event takes the memory of changesPerEvent changes.
+	// A read measures its memory in offset changes. Each event counts as changesPerEvent changes, in addition to the changes that
+	// it contains.
 	changesPerEvent = 4
 )
 
-// Group returns the events of a group in a shard, oldest first. At equal times, a sample comes before exact events.
-// Dismissals follow the other events, and only if the query names their kind.
+// Group returns the events of a group in a shard, oldest first. A periodic sample comes before other events with the same time.
+// Events of the kind Dismissal are included only if the query names that kind, and they follow the other events.
 func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Query) ([]history.Event, error) {
 	var current []history.Event
 	if q.WithCurrent { // first, so that the events explain all its offsets
@@ -67,8 +69,8 @@ func (k *Keeper) readAll(ctx context.Context, stores []*store, name entity.Name,
 	return all, nil
 }
 
-// reading is one read of the history of a group or transactional id. If the result would be too large, the read moves Since
-// forward.
+// reading holds the state of one read of the history of a group or transactional id. If the result would be too large, the read
+// raises Query.Since, and so leaves out the oldest entries.
 type reading struct {
 	history.Query
 	samples    []record
@@ -88,7 +90,7 @@ func (r *reading) streams() []history.Stream {
 	return streams
 }
 
-// endOf returns the latest time that an entry of a record can have.
+// endOf returns an upper bound for the times of the events or samples in a record.
 func endOf(r *record) time.Time {
 	c, _ := r.header()
 	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only the events of groups are overwritten
@@ -139,7 +141,8 @@ func (r *reading) result() []history.Event {
 	return events
 }
 
-// exactEvents decodes the newest records first, until the older ones cannot be part of the result.
+// exactEvents returns the events other than the periodic samples. It decodes the newest records first, and stops when the older
+// ones can no longer be part of the result.
 func (r *reading) exactEvents() []history.Event {
 	type numbered struct {
 		history.Event
@@ -150,7 +153,8 @@ func (r *reading) exactEvents() []history.Event {
 	// cut sorts the events, newest first, and drops those that exceed a limit.
 	cut := func() {
 		slices.SortFunc(found, func(a, b numbered) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.sequence, a.sequence)) })
-		// Commits are many and minor, so they take at most half of a full result.
+		// Commit events are frequent and less important. So if the result exceeds its limit, they may take at most half of that
+		// limit.
 		if room := maxChanges / 2; changes > maxChanges {
 			found = slices.DeleteFunc(found, func(e numbered) bool {
 				if e.Kind != history.Committed {
@@ -178,7 +182,8 @@ func (r *reading) exactEvents() []history.Event {
 		return cmp.Or(endOf(&b).Compare(endOf(&a)), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	asked := r.Query
-	// An event with the same timestamp as a skipped event may still be the newer of the two.
+	// Also accept the millisecond before Since. An event in it has the same timestamp as the last skipped event, but may be the
+	// newer of the two.
 	isWanted := func(at time.Time) bool { return !at.Before(r.Since.Add(-time.Millisecond)) }
 	var stored []event
 	for i := 0; i < len(records) && isWanted(endOf(&records[i])); i++ {

@@ -13,7 +13,8 @@ import (
 const (
 	// minPacked is the number of events below which a chunk saves nothing.
 	minPacked = 8
-	// settleTime is the age at which the machine no longer overwrites an event, in milliseconds.
+	// settleTime is the age, in milliseconds, after which an event's record is final. Until then, the state machine may overwrite
+	// the record if the event repeats.
 	settleTime = int64(2 * history.RepeatWindow / time.Millisecond)
 	// maxEventBytes limits the uncompressed size of one entity's minor and major events, and so the memory for a rewrite.
 	maxEventBytes = 32 << 20
@@ -40,7 +41,8 @@ func rewrite(name entity.Name, old []record, l limits) (records []record, droppe
 		samples, minor, major := c.packSamples(), c.packEvents(c.minor, minorEvents, l.now), c.packEvents(c.major, majorEvents, l.now)
 		records = slices.Concat(samples, minor, major, c.unknown)
 		excess := sizeOf(records) - l.share
-		// The latest sample is worth more than the oldest reset, unless it is huge.
+		// The latest sample of the offsets is worth more than the oldest reset event. So the last remaining sample may be dropped
+		// only if it is huge.
 		hasHugeSample := len(c.samples) == 1 && sizeOf(samples) > l.share/2
 		canThin := len(c.samples) > 1 || hasHugeSample
 		switch {
@@ -60,8 +62,9 @@ func rewrite(name entity.Name, old []record, l limits) (records []record, droppe
 	}
 }
 
-// portion returns how many of n events to drop, if they take size bytes and excess bytes must go. That is only an estimate, because
-// their sizes differ. So it stays between an eighth and a half, and the caller measures again.
+// portion estimates how many of n events must be dropped to free excess bytes, if all of them together take size bytes. The
+// estimate is rough, because events differ in size. So the result is between an eighth and a half of n, and the caller measures
+// again.
 func portion(n int, excess, size int64) int {
 	return max(int(int64(n)*min(max(excess, size/8), size/2)/size), 1)
 }
@@ -106,8 +109,8 @@ func (c *contents) expire(l limits) {
 	c.samples = thin(slices.DeleteFunc(c.samples, func(s sample) bool { return l.isExpired(s.at) }), l.now-l.doubt)
 }
 
-// dropMinor drops the n oldest minor events, and counts them in c.dropped. It does not count the first commit of a partition,
-// because that says no more than a sample.
+// dropMinor drops the n oldest minor events, and counts them in c.dropped. It does not count the event of a partition's first
+// commit, because the periodic samples of the offsets have the same information.
 func (c *contents) dropMinor(n int) {
 	for _, stored := range c.minor[:n] {
 		e, _ := history.DecodeEvent(stored.value)
@@ -118,7 +121,8 @@ func (c *contents) dropMinor(n int) {
 	c.minor = c.minor[n:]
 }
 
-// dropMajor drops the oldest major events, and the samples that they may have outdated.
+// dropMajor drops the n oldest major events. It also drops the offset samples up to the last of these events, because the events
+// may have changed the sampled offsets.
 func (c *contents) dropMajor(n int) {
 	if n == 0 {
 		return
@@ -154,8 +158,8 @@ func (c *contents) packSamples() (records []record) {
 	return append(records, record{recentKey(c.name), recent.bytes()})
 }
 
-// packEvents returns the records of some events, with chunks in the given stream. An event keeps its own record if it is a deletion,
-// if its machine may still overwrite it, or if there are too few for a chunk.
+// packEvents converts events to records. It packs most events into compressed chunks in the given stream. An event keeps a record
+// of its own if it is a deletion, if the state machine may still overwrite it, or if there are too few events for a chunk.
 func (c *contents) packEvents(events []event, stream history.Stream, now int64) (records []record) {
 	var settled []event
 	for _, e := range events {

@@ -24,7 +24,8 @@ const (
 	pausePerGroup  = 3200 * time.Microsecond
 	pausePerOffset = 80 * time.Microsecond
 	pausePerLoad   = 5 * time.Millisecond
-	// stepPause limits the size of one write: the sampler adds groups to it until their pauses add up to stepPause.
+	// stepPause limits the size of one write. The sampler rests after each write, for a time that grows with each group in it. It
+	// stops adding groups when this time reaches stepPause.
 	stepPause = 800 * time.Millisecond
 )
 
@@ -66,7 +67,7 @@ func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 	return nil
 }
 
-// sampler does the part of a round that concerns one shard.
+// sampler takes one round of offset samples from the groups of one shard.
 type sampler struct {
 	k       *Keeper
 	shard   shards.Group
@@ -99,7 +100,8 @@ func (s *sampler) take(batch *Batch) (pause time.Duration) {
 
 // write adds samples to the histories of their groups.
 func (s *sampler) write(ctx context.Context, batch *Batch) error {
-	// The samples may contain commits that are not durable yet, and that the shard would lose in a failure.
+	// Wait for the shard's log first. The samples may contain commits that are not durable yet, and the shard would lose these in
+	// a failure.
 	if err := awaitDurable(ctx, s.store); err != nil {
 		return err
 	}
@@ -111,9 +113,9 @@ func (s *sampler) write(ctx context.Context, batch *Batch) error {
 	return s.k.writeLocked(ctx, s.store, batch)
 }
 
-// extend returns the records that add a sample to a group's recent samples. The last record replaces the argument recent. If
-// recent was full, or the clock has gone back, an earlier record moves its contents to olderSamples. The result is empty if the
-// latest sample has the same time as next.
+// extend adds the sample next to a group's record of recent samples, and returns the records to write. The last of them replaces
+// recent. If recent was full, or the clock has gone back, the result also has a record that saves its contents in olderSamples.
+// The result is empty if the latest sample has the same time as next.
 func extend(recent record, next *sample) (records []record) {
 	c, _ := parseChunk(recent.value)
 	var latest sample

@@ -13,7 +13,8 @@ import (
 // sample contains all offsets of a group at one time. The parts that rarely change stay encoded, and samples share them.
 type sample struct {
 	at int64 // in milliseconds
-	// partitions has the name and the id of each topic, the number of its partitions, and their distances.
+	// partitions encodes each topic's name, id and partition count, followed by its partition numbers. Each number is stored as
+	// the difference from the previous one.
 	partitions []byte
 	epochs     []byte // a varint for each partition
 	offsets    []int64
@@ -127,7 +128,7 @@ func ReadSamples(value []byte) (all []history.Event) {
 	return all
 }
 
-// hourlyAge is the age from which samples are thinned the most.
+// hourlyAge is the age from which the history keeps the fewest offset samples. See spacingAt.
 const hourlyAge = 72 * time.Hour
 
 // spacingAt returns the time between the samples that are kept at the given age, in milliseconds.
@@ -142,7 +143,8 @@ func spacingAt(age int64) int64 {
 	return hour
 }
 
-// thin keeps the last sample of each period of spacingAt.
+// thin divides time into periods, and keeps only the last sample of each. spacingAt gives the length of a period, which grows
+// with the age of the samples.
 func thin(samples []sample, now int64) []sample {
 	kept := samples[:0]
 	for i, s := range samples {

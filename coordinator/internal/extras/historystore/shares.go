@@ -45,7 +45,7 @@ func (c *census) add(class int, size int64) {
 	c.bytes += size
 }
 
-// sizeWith returns an upper bound for the size of the history after all names are trimmed to the given shares.
+// sizeWith returns an upper bound for the size that the history would have if each entity were trimmed to its share in s.
 func (c *census) sizeWith(s shares) (size int64) {
 	for class := range c.cells {
 		for _, cell := range &c.cells[class] {
@@ -55,7 +55,8 @@ func (c *census) sizeWith(s shares) (size int64) {
 	return size
 }
 
-// divide returns the largest shares that fit into a limit.
+// divide computes how much disk space each entity may use. It returns the largest shares with which the whole history fits into
+// limit.
 func (c *census) divide(limit int64) (s shares) {
 	s.equal = largest(maxShare, func(n int64) bool { return c.sizeWith(shares{equal: n}) <= limit/2 })
 	s.weighted = largest(maxShare<<(2*classes), func(n int64) bool { return c.sizeWith(shares{s.equal, n}) <= limit })
@@ -84,7 +85,8 @@ func arrivalOf(u *usage) arrival {
 	return arrival(u.oldest<<arrivalHashBits | int64(uint16(hash.Sum32())))
 }
 
-// classAmong returns the class of a new name. The arrivals of its shard must be sorted.
+// classAmong returns the class of a new entity, which determines its share of the disk limit (see shares). The argument all
+// contains the arrivals of the entity's shard, and must be sorted.
 func (a arrival) classAmong(all []arrival) int {
 	const day = 86_400_000 << arrivalHashBits
 	firstOfDay, _ := slices.BinarySearch(all, a-a%day)

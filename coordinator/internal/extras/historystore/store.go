@@ -17,8 +17,8 @@ type store struct {
 	// lock is held from a read until the writes that depend on it are durable. It is a channel, so that waiting can end
 	// with a context.
 	lock chan struct{}
-	// vanished contains the groups that have disappeared at the broker without a record of that in the broker's log. No state
-	// machine writes such deletion events, so putAll sees all new ones.
+	// vanished contains the groups that have disappeared at the broker although the broker's log shows no deletion. Every new
+	// event about such a group is written through putAll, and never by a state machine. So putAll can keep this filter complete.
 	vanished namefilter.Filter
 }
 
@@ -80,9 +80,10 @@ func (s *store) load(name entity.Name, streams []history.Stream, visit func(reco
 	return s.loadPrefixes(prefixes, visit)
 }
 
-// loadEvents visits the durable records with exact events of all names.
+// loadEvents visits the durable event records of all groups and transactional ids. It does not visit samples of offsets.
 func (s *store) loadEvents(visit func(record)) error {
-	// A walk moves events from the stream Events to the later ones, so this order misses none.
+	// Read the stream Events before minorEvents and majorEvents. Background work moves events in that direction, so this order
+	// misses none.
 	return s.loadPrefixes([][]byte{history.Deletions.Prefix(), history.Events.Prefix(), minorEvents.Prefix(), majorEvents.Prefix()}, visit)
 }
 

@@ -89,7 +89,8 @@ func (k *Keeper) storeTopics(ctx context.Context, catalog *group.Catalog) error 
 	return nil
 }
 
-// topicChanges returns the writes that make the known topics match a catalog.
+// topicChanges returns the writes that bring the stored list of Kafka Streams topics (known) up to date with the cluster's
+// current topics (catalog).
 func topicChanges(known map[string]history.StreamsTopic, catalog *group.Catalog, l limits) (writes []history.Record) {
 	now := time.UnixMilli(l.now)
 	for topic := range catalog.All() {

@@ -12,8 +12,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// usage says how much history an entity stores, and how much a rewrite would save. It is computed from keys and headers alone, so
-// a walk decodes only the entities that it rewrites. Times are in milliseconds.
+// usage says how much history a group or transactional id has stored, and how much space a rewrite of its records would save. It
+// is computed from keys and headers alone, so the periodic scan decodes only the histories that it rewrites. Times are in
+// milliseconds.
 type usage struct {
 	name           entity.Name
 	size           int64 // on disk
@@ -53,8 +54,8 @@ func (u *usage) isEstablished() bool {
 	return u.entries >= 8 && u.newest-u.oldest >= time.Hour.Milliseconds()
 }
 
-// needsRewrite reports whether a rewrite is necessary, or saves enough. Reads skip expired entries, so these may stay a
-// little longer.
+// needsRewrite reports whether a history should be rewritten: it is too large, has expired entries, or would shrink enough.
+// Expired entries may stay for a grace period, because reads skip them.
 func (u *usage) needsRewrite(l limits) bool {
 	hasExpired := l.isExpired(u.newest) || u.oldest < l.expiry-l.grace
 	canPack := u.single >= 2*minPacked && u.singleSize > u.size/8
@@ -107,7 +108,8 @@ func compareNames(a, b entity.Name) int {
 	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID))
 }
 
-// eachUsage visits all names that have records in a shard. The function visit may rewrite the names that it has seen.
+// eachUsage calls visit with the usage of each group or transactional id that has a history in a shard. The function visit may
+// rewrite the records of the current id, and of those before it.
 func (k *Keeper) eachUsage(ctx context.Context, s *store, visit func(*usage) error) error {
 	cursors := make([]cursor, len(allStreams))
 	for i, stream := range allStreams {

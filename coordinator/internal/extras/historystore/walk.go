@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// These constants schedule the walks over the history. A walk runs walksPerRetention times in each retention time, and at
-	// least every maxWalkInterval. It also runs when the history has grown by maxGrowth bytes.
+	// These constants schedule the walks, which are passes over the whole history that measure and trim it. A walk runs
+	// walksPerRetention times in each retention time, and at least every maxWalkInterval. It also runs when the history has grown
+	// by maxGrowth bytes.
 	walksPerRetention = 32
 	maxWalkInterval   = 6 * time.Hour
 	maxGrowth         = 128 << 20
@@ -24,7 +25,8 @@ const (
 	rewritePausePerName = time.Millisecond
 )
 
-// keepWalking walks whenever that is due. The first walk waits, so that it does not slow the start.
+// keepWalking runs a pass over the history (see walk) whenever one is due. It delays the first pass, so that kcoord starts
+// faster.
 func (k *Keeper) keepWalking(ctx context.Context) {
 	var latest time.Time
 	for k.awaitWalk(ctx) == nil {
@@ -97,7 +99,8 @@ func (k *Keeper) walk(ctx context.Context, setting int64) error {
 	return nil
 }
 
-// measure adds the names of a shard to a census, after the rewrites that are due.
+// measure adds the size of each history in a shard to the census. If the history of a group or transactional id is due for a
+// rewrite, measure rewrites it first.
 func (k *Keeper) measure(ctx context.Context, s *store, names *census) error {
 	var arrivals []arrival
 	var sizes []int64 // of the arrivals
@@ -189,7 +192,8 @@ func (b *rewrites) flush(ctx context.Context) error {
 	return b.k.pauseWalk(ctx, pause)
 }
 
-// step rewrites the names. If a name has too many records for one step, it stays in the list.
+// step rewrites the histories of the groups and transactional ids in b.names. If a history has too many records for one step, its
+// name stays in that list.
 func (b *rewrites) step(ctx context.Context) error {
 	var writes []history.Record
 	unfinished, dropped := 0, 0
@@ -221,7 +225,8 @@ func (b *rewrites) step(ctx context.Context) error {
 	return nil
 }
 
-// loadOldest reads the records of a name. Of each stream it keeps the oldest ones, up to twice maxShare.
+// loadOldest reads the history records of a group or transactional id. It keeps the oldest records of each stream, up to about
+// twice maxShare bytes. isAll is false if it has left some out.
 func (s *store) loadOldest(name entity.Name) (records []record, isAll bool, err error) {
 	var sizes [256]int64
 	isAll = true

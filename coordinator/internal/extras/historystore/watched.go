@@ -18,13 +18,14 @@ func (k *Keeper) ScanWatched(ctx context.Context, shard int, visit func(key, val
 	return k.stores[shard].scan(history.Watched.Prefix(), history.Watched.Prefix(), visit)
 }
 
-// LastEnd returns the latest durable event with which a group has ended in kcoord, or the zero event.
+// LastEnd returns the latest durable event that records the end of a group in kcoord, such as its deletion. It returns the zero
+// event if there is none.
 func (k *Keeper) LastEnd(shard int, id string) (history.Event, error) {
 	return k.lastDeletion(shard, id, func(e history.Event) bool { return e.Source == history.Coordinated })
 }
 
-// HasVanished reports whether a group last ended by disappearing at the broker, without a record of that in the broker's log. It
-// is called for each new group, so a filter answers most calls without a read.
+// HasVanished reports whether a group's most recent end was that it disappeared at the broker, with no record of that in
+// __consumer_offsets. It is called for each new group, so a filter in memory answers most calls without a disk read.
 func (k *Keeper) HasVanished(shard int, id string) (bool, error) {
 	if s := k.stores[shard]; !s.vanished.MayHave(id, s.scanVanished) {
 		return false, nil

@@ -12,12 +12,14 @@ import (
 )
 
 const (
-	// These constants limit the remembered requests (see note) while the watcher is behind: their total weight, their number in
-	// one group, and their age. The age also leaves a margin for the broker's clock.
+	// The watcher remembers each forwarded request (see note) until it has read the request's records in the broker's log. These
+	// constants limit the total weight of such requests, their number in one group, and their age. The age limit includes a
+	// margin for the broker's clock.
 	maxWeight  = 1 << 16
 	maxOfGroup = 1 << 10
 	maxNoteAge = time.Minute
-	// maxOutcomeWait is how long events wait for the answers to their requests.
+	// maxOutcomeWait is how long the watcher delays storing an event until it knows whether the broker has accepted the request
+	// that may have caused it.
 	maxOutcomeWait = 2 * time.Second
 )
 
@@ -90,8 +92,9 @@ func (a *authors) remove(group string, isDone func(*note) bool) {
 	}
 }
 
-// take removes and returns the oldest remembered request that commits all the given entries, or nil. Without entries, it looks
-// for a deletion. It prefers an accepted request to one in flight, which the broker may still refuse.
+// take finds the request that has written some offsets of a group, which are given as entries. It removes and returns the oldest
+// remembered request that commits them all, or nil. Without entries, it looks for a deletion of the group. It prefers an accepted
+// request to one in flight, which the broker may still refuse.
 func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	if a == nil || a.weight.Load() == 0 {
 		return nil
@@ -118,8 +121,8 @@ func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	return found
 }
 
-// prune forgets the requests that no record will match. These are the requests that are too old, and the commits that were
-// answered before current, which is the time up to which the watcher has read the log.
+// prune forgets the remembered requests that no record will match. The watcher has read the log up to the time current, so it has
+// seen the records of all commits that were answered earlier. prune forgets those commits, and all requests that are too old.
 func (a *authors) prune(current time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -9,17 +9,19 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// A value is this version, followed by varints and sized strings. A release that cannot read a record starts anew.
+// The value of each of the watcher's records begins with codecVersion, followed by varints and length-prefixed strings. If a
+// release cannot read a record, its watcher starts anew.
 const codecVersion = 1
 
 var errUnreadable = errors.New("a stored record is damaged, or was written by a later release")
 
 func groupKey(id string) []byte { return append(history.WatchedGroups(), id...) }
 
-// progressKey is the key of the progress. Only shard 0 has it.
+// progressKey is the key of the record that says how far the watcher has got. Only shard 0 has this record.
 func progressKey() []byte { return append(history.Watched.Prefix(), 'p') }
 
-// sequenceKey has a number above the sequence numbers of a shard's watched events, as a varint.
+// sequenceKey is the key of a record with one varint. This number is higher than the sequence numbers of all events that the
+// watcher has written to the shard.
 func sequenceKey() []byte { return append(history.Watched.Prefix(), 'n') }
 
 // codec writes or reads a value, so that one function describes both directions.
@@ -56,7 +58,7 @@ func number[N ~int | ~int32 | ~int64 | ~uint8 | ~uint64](c *codec, all ...*N) {
 	}
 }
 
-// relative handles a number that is close to base.
+// relative encodes or decodes a number as its difference from base. That is short if the two are close.
 func relative[N ~int64](c *codec, n *N, base N) {
 	by := *n - base
 	number(c, &by)
@@ -65,7 +67,7 @@ func relative[N ~int64](c *codec, n *N, base N) {
 	}
 }
 
-// flags handles several booleans as the bits of one number.
+// flags encodes or decodes several booleans as the bits of one number.
 func (c *codec) flags(all ...*bool) {
 	bits := 0
 	for i, f := range all {
@@ -98,7 +100,8 @@ func (c *codec) text(all ...*string) {
 	}
 }
 
-// name is like text, for strings that many groups share.
+// name encodes or decodes a string, like the method text. It interns the decoded string, so use it for strings that many groups
+// share.
 func (c *codec) name(s *string) {
 	if c.isReading {
 		*s = c.intern(c.r.Sized())
@@ -189,7 +192,8 @@ func (c *codec) member(p **member) {
 	})
 }
 
-// subscription stores a pattern as the last topic, because the format of the record has no field for it.
+// subscription encodes or decodes a member's subscription. A topic pattern is stored at the end of the list of topics, because
+// the format of the record has no field for it.
 func (c *codec) subscription(m *member) {
 	hasPattern, names := m.pattern != "", m.topics
 	if hasPattern {

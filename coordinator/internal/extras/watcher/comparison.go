@@ -28,7 +28,8 @@ type comparison struct {
 	answer         // the latest one
 	askedAt millis // the start of its request; 0 before the first one
 
-	// These are the differences that each answer has shown, and that the log has not explained.
+	// These fields say how the watcher's copy differs from the coordinator's answers. A difference stays only if every answer has
+	// shown it, and no newer record in the log explains it.
 	differences   []difference // sorted
 	membersDiffer bool
 }
@@ -38,8 +39,8 @@ type difference struct{ copied, actual entry }
 
 func (c *comparison) differs() bool { return len(c.differences) > 0 || c.membersDiffer }
 
-// beginComparisons takes a snapshot of each group that the broker owns. A group without a copy gets an empty one, because the
-// coordinator may have a group that the log lacks.
+// beginComparisons takes a snapshot of the watcher's copy of each group that the broker owns. If the watcher has no copy, the
+// snapshot is empty. Such a group is still compared, because its coordinator may know it although the log does not.
 func (s *session) beginComparisons(ids []string) (all []*comparison) {
 	if s.progress.source != sourceLog {
 		return nil
@@ -116,7 +117,8 @@ func (c *comparison) addAnswer(a answer, askedAt millis) {
 	c.answer, c.askedAt, c.differences, c.membersDiffer = a, askedAt, found, membersDiffer
 }
 
-// findDifferences compares two sorted lists. Old brokers do not show leader epochs.
+// findDifferences compares the watcher's copy of a group's offsets with the offsets that the broker reports. Both lists must be
+// sorted. Leader epochs count only if the broker reports them, which old brokers do not.
 func findDifferences(copied []entry, actual []cluster.Offset) (all []difference) {
 	for _, o := range actual {
 		if o.Offset < 0 {
@@ -182,8 +184,8 @@ func (w *Watcher) dropHidden(ctx context.Context, c *comparison, topics map[stri
 
 var errOtherSource = errors.New("kcoord has begun to read the broker's groups again")
 
-// keepUnexplained drops the differences that newer records explain, and returns the comparisons that still differ. The session must
-// have read the log since their answers.
+// keepUnexplained drops the differences that newer records in the broker's log explain. It returns the comparisons that still
+// show a difference. The session must have read the log after the coordinators answered.
 //
 // REQUIRES: mu held.
 func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
@@ -212,8 +214,9 @@ func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
 	return suspects
 }
 
-// dropChanged drops a difference if that part of the watcher's copy has changed since the snapshot. In that case, the log is at
-// least as new as the coordinator's answer.
+// dropChanged drops the differences between the watcher's copy of a group and the coordinator's answer that are out of date. That
+// is the case if the differing part of the copy has changed since the comparison began. The copy is then at least as new as the
+// answer.
 func (c *comparison) dropChanged(g *group) {
 	isRevised := g.revision != c.revision
 	c.membersDiffer = c.membersDiffer && !isRevised

@@ -52,8 +52,9 @@ func (s *session) correct(ctx context.Context, c *comparison) {
 	g.askedAt = c.askedAt
 }
 
-// heldAt returns the latest time at which all differing offsets of the copy are known to have been right, or 0. The events of the
-// correction begin at that time, because the real changes may have happened at any time since.
+// heldAt returns the latest time at which the watcher's copy is known to have been right about all offsets that now differ from
+// the coordinator's. It returns 0 if there is no such time. The real changes may have happened at any time since, so the events
+// that correct the copy begin at that time.
 func (c *comparison) heldAt(g *group) (at millis) {
 	for _, d := range c.differences {
 		if held := max(d.copied.committed, g.askedAt); d.copied.hasOffset() && held > 0 {
@@ -85,7 +86,8 @@ func (s *session) addDifferences(ctx context.Context, st *step, c *comparison) (
 	return goesBack
 }
 
-// resetToEntries applies the entries that replace an offset as one reset, and not as a client's commit.
+// resetToEntries applies those of the step's entries that replace an existing offset. It emits one Reset event for all of them,
+// instead of treating them as a client's commit.
 func (s *step) resetToEntries() {
 	var changes []history.Change
 	s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {
@@ -105,8 +107,9 @@ func (s *step) resetToEntries() {
 	s.emit(history.Event{Kind: history.Reset, Changes: changes})
 }
 
-// loseAll deletes the watcher's copies of all groups, because __consumer_offsets was deleted at the brokers. A later comparison
-// with the coordinator would miss the lost offsets of each group whose consumers have committed again by then.
+// loseAll deletes the watcher's copies of all groups, because __consumer_offsets was deleted at the brokers. This cannot be left
+// to a later comparison with the coordinator. Consumers may have committed again by then, and the comparison would not notice
+// that their offsets were lost.
 //
 // REQUIRES: mu held.
 func (s *session) loseAll() {

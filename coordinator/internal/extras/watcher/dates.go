@@ -6,23 +6,26 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// The watcher keeps the dates of a group from going back, and ignores records from before certain dates. So one wrong date in the
-// future could block later changes forever. The functions in this file prevent that.
+// The watcher never dates a group's event before the previous one, and it ignores records that are older than certain stored
+// dates. So a single wrong date in the future could block later changes forever. The functions in this file prevent that.
 
 const (
 	// maxSkew is how far a date may be in the future and still count as correct.
 	maxSkew = time.Minute
-	// maxLead is how far the times of a group may stay ahead of the clock, which then catches up with them.
+	// maxLead is how far a group's latest date may be ahead of the clock without being corrected. Within this limit, the watcher
+	// lets the clock catch up.
 	maxLead = 12 * time.Hour
-	// shortError is how long after the clock has jumped back the watcher allows that the jump itself was wrong.
+	// shortError applies after the clock has jumped back. For this long, the watcher assumes that the time before the jump may
+	// have been the correct one.
 	shortError = time.Hour
 )
 
 // isFuture reports whether a date is more than maxSkew later than both kcoord's clock and at, the time of a change.
 func (s *session) isFuture(date, at millis) bool { return date > max(s.now, at).add(maxSkew) }
 
-// notInFuture caps the time of a change at the latest possible value of the current date. It does not simply use the clock, which
-// may just have jumped back. If a change were dated too early, a restore to a time before the change would include it.
+// notInFuture limits the time of a change to the latest date that can be the present. That may be later than the clock shows,
+// because the clock may just have jumped back. A change must not be dated too early, or a restore to a time before the change
+// would include it.
 func (s *session) notInFuture(at millis) millis {
 	if at <= s.now {
 		return at
@@ -30,9 +33,9 @@ func (s *session) notInFuture(at millis) millis {
 	return min(at, millis(s.o.History.LatestDate(shortError).UnixMilli()))
 }
 
-// dateOf returns the time of a record. A record that has just arrived cannot have expired, so dateOf replaces an expired date
-// with the present. No earlier read or poll can have seen such a record either. So if s.progress claims to have read past the
-// record's time, dateOf moves the progress back.
+// dateOf returns the time to use for a record whose timestamp is at. If the record has just arrived, its timestamp may reveal two
+// errors. A timestamp that is already past the history's retention time must be wrong, so dateOf returns the present instead. And
+// if s.progress claims that the watcher has already read past the timestamp, dateOf moves the progress back.
 //
 // REQUIRES: mu held.
 func (s *session) dateOf(p *partition, at millis) millis {
@@ -50,8 +53,9 @@ func (s *session) dateOf(p *partition, at millis) millis {
 	return at
 }
 
-// leaveFuture moves a group's dates back to the present if they are in the future. It runs before a change with the time at. The
-// group's next events will be dated before its earlier ones, so it writes a history.Gap that says so.
+// leaveFuture moves a group's dates back to the present if they are in the future. Call it before applying a change with the time
+// at. The group's next events will then have earlier dates than its previous ones, so leaveFuture records a history.Gap that
+// explains this.
 //
 // REQUIRES: mu held.
 func (s *session) leaveFuture(g *group, at millis) {

@@ -26,8 +26,8 @@ const (
 	deniedPause = time.Minute
 )
 
-// describer is the part of a session that asks the coordinators for these topics. It runs its requests on other goroutines, so that
-// a slow coordinator does not delay the log.
+// describer asks the brokers' coordinators which topics a group reads, for the groups whose records do not show that. It sends
+// its requests on other goroutines, so that a slow coordinator does not delay the reading of the log.
 type describer struct {
 	undescribed   map[string]bool // the queue, by group
 	descriptions  chan []description
@@ -65,7 +65,8 @@ func (g *group) needsDescription() bool {
 	return g.kind == streamsKind
 }
 
-// describeIfDue asks for some of the queued groups. A group that changes meanwhile is queued again.
+// describeIfDue asks the coordinators to describe some of the queued groups. A group that changes during the request is queued
+// again.
 func (s *session) describeIfDue(ctx context.Context, requests *sync.WaitGroup) {
 	if s.isDescribing || time.Now().Before(s.describeAt) {
 		return
@@ -108,7 +109,8 @@ func (d *description) ask(ctx context.Context, b cluster.Brokers) {
 	})
 }
 
-// applyDescriptions completes the members that the log has shown. Only the log adds and removes members.
+// applyDescriptions adds the details from the coordinators' answers to the members that the watcher already knows. It neither
+// adds nor removes members, because only the log's records do that.
 func (s *session) applyDescriptions(all []description) {
 	s.isDescribing = false
 	for _, d := range all {

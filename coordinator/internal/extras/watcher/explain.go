@@ -25,7 +25,8 @@ type facts struct {
 	topicFailedAt time.Time // see findTopicID
 }
 
-// explain gives a draft its author, and tells the causes of a deletion apart. The log has the same tombstones for all of them.
+// explain adds the author to an event that is about to be stored. For a deletion, it also works out the cause. __consumer_offsets
+// does not show the cause, because all deletions write the same tombstones.
 func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 	isDeletion := d.Kind == history.OffsetsDeleted || d.Kind == history.GroupDeleted
 	switch {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxFetches limits the responses in memory. Each leader has at most one.
+	// maxFetches limits the number of fetch responses in memory. At most one of them comes from each broker.
 	maxFetches     = 8
 	requestTimeout = 10 * time.Second
 )
@@ -88,8 +88,8 @@ type fetched struct {
 	ticket     uint64 // the latest one when the request began
 }
 
-// partitionOf returns the partition that has a group's records. If the topic gets more partitions, the brokers keep using
-// the former one until they restart.
+// partitionOf returns the partition of __consumer_offsets that holds a group's records. If that topic gets more partitions, the
+// brokers keep using the group's old partition until they restart.
 func (s *session) partitionOf(id string) *partition {
 	if g := s.find(id); g != nil && g.partition != polled && g.exists() {
 		return s.partitions[g.partition]
@@ -104,7 +104,7 @@ func (s *session) reads(p *partition) bool {
 
 var errNoLeader = errors.New("a partition of __consumer_offsets has no leader")
 
-// dispatch sends a request to each idle leader that has a partition that is due.
+// dispatch sends a Fetch to each broker that has no request in flight, and leads a partition that is due to be read.
 func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 	waiters, ticket := s.waiting()
 	isWanted, began := map[*partition]bool{}, time.Now()
@@ -141,8 +141,9 @@ func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 	}
 }
 
-// priority orders the partitions in a fetch request. Partitions that a caller waits for come first. A starved partition must
-// precede the busy ones, because an empty answer proves that it has no more records only if it is ahead of them.
+// priority ranks a partition within a fetch request. Partitions that a caller waits for come first. Next come starved partitions,
+// which got no batch although their log goes on. Earlier partitions can fill a response, so an empty answer proves that a
+// partition has no more records only if it comes before the busy ones.
 func (p *partition) priority(isWanted bool) (n int) {
 	if isWanted {
 		n += 2
@@ -257,8 +258,8 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 	if part.IsTruncated {
 		return s.reread(ctx, p, part.End, true)
 	}
-	// If the reader keeps up, a hole in the log's offsets hides only a few seconds. Compaction keeps tombstones and markers much
-	// longer than that.
+	// While the watcher keeps up with the log, a gap in the offsets can hide only the last few seconds. Compaction keeps
+	// tombstones and markers for much longer, so none of them can be missing.
 	isKeepingUp := p.gap == nil && p.Offset >= part.Start && time.Since(p.currentAt) < recent
 	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
 		if b.Next-p.Offset != int64(len(b.Records)) && !isKeepingUp {

@@ -6,16 +6,18 @@ import (
 	"time"
 )
 
-// maxFailures is the number of failed sessions after which new groups no longer wait for the watcher.
+// maxFailures is how many of the watcher's sessions may fail before new groups stop waiting for the watcher to read the log.
 const maxFailures = 3
 
-// LogHasOffsets reports whether __consumer_offsets may still have offsets of a group that its coordinator does not find. Kafka
-// drops an empty consumer group from its memory if it refuses the join of a classic member. It writes no tombstones, so the
-// group's next member gets the offsets back.
+// LogHasOffsets reports whether __consumer_offsets may still have offsets of a group that its coordinator does not find. This can
+// happen because Kafka drops an empty consumer group from its memory when it refuses the join of a classic member. Kafka writes
+// no tombstones then, so the group's next member gets the offsets back.
 //
-// The watcher's copy has the offsets until a comparison removes them. From then on, the history has that comparison's event.
-// LogHasOffsets first waits until the watcher has read all records that the group's partition had at the time since. It fails
-// if the context ends before.
+// LogHasOffsets looks in two places. The watcher's copy of the group has the offsets until the watcher compares it with the
+// coordinator. After that, the history has an event which says that the group has vanished.
+//
+// LogHasOffsets first waits until the watcher has read the group's partition as far as it reached at the time since. It fails if
+// the context ends first.
 func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time) (bool, error) {
 	if w == nil {
 		return false, nil

@@ -37,8 +37,9 @@ func (s *session) groupsOf(p *partition) (all []*group) {
 // errEnough ends the read of readSurvivors early.
 var errEnough = errors.New("the reader has reached its position")
 
-// reread compares the groups of a partition with the records that the log still has, and begins a gap. It reads up to
-// the offset cut. After a truncation, records before the cut may differ too, so it resets every group to the log's offsets.
+// reread handles a partition whose log has lost records. It reads the log again up to the offset cut, compares each group with
+// the remaining records, and sets p.gap. After a truncation, even the records before cut may have changed. So in that case,
+// reread resets every group to the offsets in the log.
 func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncated bool) error {
 	limit := func(id string) int64 {
 		if g := s.find(id); g != nil {
@@ -97,8 +98,9 @@ type survivorsEnd struct {
 	nextAt millis // the time of the next record, or 0
 }
 
-// readSurvivors reads a partition from its start up to the offset until. A survivor is a group that is built only from the records
-// that the log still has. Each one gets the records before its limit, so that it can be compared with the group's copy.
+// readSurvivors rebuilds groups from the records that a partition's log still has. It reads from the start of the log up to the
+// offset until. Each group gets only the records before the offset that limit returns for it, so that the result can be compared
+// with the watcher's own copy of the group.
 func (s *session) readSurvivors(ctx context.Context, number int32, until int64, limit func(id string) int64) (map[string]*group, survivorsEnd, error) {
 	groups, p := map[string]*group{}, newPartition(int(number), position{Position: topiclog.Position{Epoch: -1}})
 	d := decoder{finish: func(*step) {}, begin: func(id []byte, r *recordbatch.Record) step {
@@ -131,8 +133,9 @@ func (s *session) readSurvivors(ctx context.Context, number int32, until int64, 
 	return groups, survivorsEnd{p.Position, nextAt}, err
 }
 
-// compare marks a group's offsets as doubted if their records are gone from the log. The argument survivor is the group as
-// rebuilt from the remaining records, and may be nil. After a truncation, compare first resets the group to the survivor.
+// compare sets isDoubted on each offset of a group whose record is gone from the log. The argument survivor is the group as
+// rebuilt from the remaining records, and may be nil. After a truncation, compare first resets the group's offsets to those of
+// survivor.
 func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	if survivor == nil {
 		survivor = new(group)
@@ -170,8 +173,8 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	}
 }
 
-// goBack resets a group after a truncation to the offsets that the log still has (survivor). It writes an event for the offsets
-// that change.
+// goBack resets a group's offsets after the broker's log was truncated. The new offsets come from survivor, which is the group as
+// rebuilt from the remaining records. goBack writes an event for the offsets that change.
 func (s *session) goBack(p *partition, g, survivor *group) {
 	var changes []history.Change
 	for t, kept := range survivor.all {

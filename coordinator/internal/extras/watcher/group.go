@@ -57,8 +57,8 @@ type group struct {
 	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
 	isDirty  bool // it has changed since it was stored
 	isStored bool // it has a record in the history's store
-	// lastJoinWasMirrors means that the latest member to join was the temporary one of kcoord's mirror, not a client. It is not
-	// stored.
+	// lastJoinWasMirrors means that the latest member to join was not a client. It was the temporary member that kcoord uses when
+	// it copies offsets to the broker. The field is not stored.
 	lastJoinWasMirrors bool
 	// identifiedAt is when the brokers last supplied a topic id that the group's records lack. It is not stored.
 	identifiedAt millis
@@ -139,7 +139,8 @@ func (g *group) find(topic string, partition int32) (*topicOffsets, *offset) {
 	return nil, nil
 }
 
-// add adds a partition without an offset. The argument room is the number of further partitions to reserve.
+// add adds a partition that has no offset yet. If the topic's slice must grow, add reserves space for at least room more
+// partitions.
 func (g *group) add(topic string, partition int32, room int) (*topicOffsets, *offset) {
 	i, has := g.searchTopic(topic)
 	if !has {

@@ -88,7 +88,8 @@ func (m *member) setReads(reads entity.Member) {
 	}
 }
 
-// reads is the reverse of setReads. The result stays valid without the lock, because the slices of a member are only replaced.
+// reads returns the member's subscription and assignment, in the form that setReads takes. The result stays valid after the lock
+// is released, because a member's slices are replaced and never changed in place.
 func (m *member) reads(topics *kgroup.Catalog) entity.Member {
 	reads := entity.Member{Topics: m.topics, Pattern: m.pattern, MayReadAny: m.lacksSubscription()}
 	for _, a := range m.assigned {
@@ -139,7 +140,7 @@ type turnover struct {
 	joined, left []*member
 }
 
-// begin must precede each change of the membership.
+// begin saves the group's membership as it was before this step. Call it before each change of the membership.
 func (t *turnover) begin(g *group) {
 	g.isStale = true
 	if !t.isChanged {
@@ -148,7 +149,8 @@ func (t *turnover) begin(g *group) {
 	}
 }
 
-// setKind prepares a group for a record of a kind. A group that changes its kind gets all its members anew.
+// setKind sets the type of a group before a record of that type is applied. If the type changes, setKind removes all members, and
+// the new records add them again.
 func (t *turnover) setKind(g *group, k kind) {
 	t.begin(g)
 	g.hidesMembers = false
@@ -194,8 +196,8 @@ func (t *turnover) remove(g *group, id string) {
 	}
 }
 
-// isRebalance reports whether the changes have begun a new generation. Polls do not show the generation of a classic group, so
-// any member that joins or leaves counts there.
+// isRebalance reports whether the changes in this step have begun a new generation. If the watcher polls a classic group instead
+// of reading its records, the generation is unknown. In that case, any member that joins or leaves counts as a rebalance.
 func (t *turnover) isRebalance(g *group) bool {
 	switch {
 	case !t.isChanged || g.kind == noKind:

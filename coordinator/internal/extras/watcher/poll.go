@@ -29,7 +29,7 @@ const (
 	testGroup = "kcoord-access-test"
 )
 
-// poller is the part of a session that asks the coordinators.
+// poller is the part of a session that polls the brokers' coordinators for the state of their groups.
 type poller struct {
 	pollAt    time.Time     // when the next poll of all groups is due
 	polledAt  time.Time     // the start of the latest poll that has listed all groups
@@ -94,7 +94,7 @@ func (s *session) list(ctx context.Context) listing {
 	return l
 }
 
-// pollWaiters polls the groups that callers are waiting for, if their waiter's ticket is at most the given one.
+// pollWaiters polls the groups that callers are waiting for. It skips the waiters whose ticket is above the given one.
 func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	waiters, _ := s.waiting()
 	waiters = slices.DeleteFunc(waiters, func(one *waiter) bool { return one.ticket > ticket || s.polledAt.IsZero() })
@@ -339,9 +339,9 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 	}
 }
 
-// wasPolled reports whether a poll has already recorded an event that the log now shows, including each offset that the event
-// moves back. When the watcher returns from polling to the log, it reads the records of the polled period, and must not repeat
-// the events of those polls.
+// wasPolled reports whether a poll has already recorded the event d, which the watcher has now found in the broker's log. The
+// polled event must move back each offset that d moves back. This check avoids duplicates: when the watcher switches from polling
+// back to the log, it also reads the records of the period that it has polled.
 func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	const slack = 100 * time.Millisecond // a commit has its time before it is visible
 	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {
@@ -360,7 +360,8 @@ func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	})
 }
 
-// hasStepsBack reports whether each partition that goes back in wanted also goes back in all. Both lists are sorted.
+// hasStepsBack reports whether each offset that moves back in the list wanted also moves back in the list all. Both lists are
+// sorted.
 func hasStepsBack(all, wanted []history.Change) bool {
 	goesBack := func(c history.Change) bool { return 0 <= c.After.Offset && c.After.Offset < c.Before.Offset }
 	return !slices.ContainsFunc(wanted, func(c history.Change) bool {

@@ -21,10 +21,11 @@ const (
 	tick = 500 * time.Millisecond
 	// maxClose limits the time for storing the changed groups when the watcher closes.
 	maxClose = 3 * time.Second
-	// mirrorDelay is how long a commit of the mirror may still reach the broker after kcoord has deleted the group. It includes a
-	// margin for the difference between the clocks.
+	// mirrorDelay is how long an offset that kcoord copies to the broker may still arrive there after kcoord has deleted the
+	// group. It includes a margin for the difference between the clocks.
 	mirrorDelay = 10 * time.Second
-	// recent is the age up to which a record counts as read in time.
+	// recent is the age up to which a record of the broker's log counts as new when the watcher reads it. Older records are a
+	// backlog.
 	recent = 10 * time.Second
 )
 
@@ -83,7 +84,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	return err
 }
 
-// loop runs until ctx ends or the session fails. Requests use the context fetching.
+// loop runs until ctx ends or the session fails. The argument fetching is the context for requests to the brokers.
 func (s *session) loop(ctx, fetching context.Context, fetches *sync.WaitGroup) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
@@ -145,7 +146,8 @@ func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
 
 func (s *session) find(id string) *group { return s.groups[s.shardOf(id)][id] }
 
-// beginRecord is decoder.begin for a partition. It returns the zero step for a record that must be skipped.
+// beginRecord prepares the step that applies a record of a partition of __consumer_offsets. It returns the zero step if the
+// record must be skipped. The decoder calls it through decoder.begin.
 //
 // REQUIRES: mu held.
 func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) step {
@@ -172,7 +174,8 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 	return st
 }
 
-// begin returns the step for a change of a group at a time, or the zero step if kcoord owns the group. g may be nil.
+// begin prepares a step, which applies one change at the broker to the watcher's copy of a group. It returns the zero step if
+// kcoord owns the group. g is nil if there is no copy yet.
 //
 // REQUIRES: mu held.
 func (s *session) begin(id string, g *group, partition int32, at millis) step {
@@ -209,8 +212,8 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 }
 
-// lastEnd returns the latest event with which a group has ended in kcoord: a deletion, an expiry or a give-back. It is zero if there
-// is none.
+// lastEnd returns the latest event with which a group has left kcoord: it was deleted, has expired, or was given back to the
+// broker. The result is zero if there is no such event.
 func (s *session) lastEnd(g *group) history.Event {
 	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
 	s.fatal = cmp.Or(s.fatal, err)
@@ -220,8 +223,8 @@ func (s *session) lastEnd(g *group) history.Event {
 	return end
 }
 
-// setEnd records up to which time a group's records in the broker's log come from kcoord's mirror. The argument end is the latest
-// event with which the group has ended in kcoord, or zero.
+// setEnd records the time up to which a group's records in the broker's log are only copies that kcoord has written. The argument
+// end is the latest event with which the group has left kcoord, or zero.
 func (g *group) setEnd(end history.Event) {
 	if end.Kind == 0 {
 		return
@@ -234,8 +237,8 @@ func (g *group) setEnd(end history.Event) {
 	}
 }
 
-// continues reports whether the events of a step start from the offsets that the group had when it ended in kcoord. If they do
-// not, the events only show the mirror's writes.
+// continues reports whether the events of a step start from the offsets that the group had when it left kcoord. If they start
+// from other offsets, the events only show how kcoord has copied its offsets to the broker.
 func (s *step) continues(end history.Event) bool {
 	slices.SortFunc(end.Changes, compareChanges)
 	differs := func(c history.Change) bool {
@@ -245,7 +248,8 @@ func (s *step) continues(end history.Event) bool {
 	return !slices.ContainsFunc(s.events, func(d draft) bool { return slices.ContainsFunc(d.Changes, differs) })
 }
 
-// finish puts the events of an applied step into the outbox, unless they may show the mirror's writes. It is also decoder.finish.
+// finish queues the events of an applied step for the next flush. It drops them if they may only show kcoord's own copying of
+// offsets to the broker. The decoder calls it as decoder.finish.
 func (s *session) finish(st *step) {
 	g := st.g
 	if st.isChanged {
@@ -277,8 +281,8 @@ func (s *session) finish(st *step) {
 	if len(st.joined) > 0 {
 		g.lastJoinWasMirrors = st.joined[len(st.joined)-1].id == cluster.MirrorMember
 	}
-	// If kcoord has lost its history, a join of the mirror's temporary member is the only sign that old commits come from the
-	// mirror.
+	// Old commits in the broker's log may be copies that kcoord's mirror has written. If kcoord has lost its history, the only
+	// sign of that is that the mirror's temporary member was the last to join the group.
 	mayBeMirrors := g.lastJoinWasMirrors && !s.hasCaughtUp
 	if !g.isCopy && !st.isQuiet && !mayBeMirrors {
 		s.out.add(st.events)

@@ -20,8 +20,8 @@ import (
 const (
 	sourceLog, sourcePoll = history.BrokerLog, history.BrokerPoll
 
-	// refreshInterval is the time between two lookups of the partitions' leaders. They are needed because a deposed leader
-	// returns no error.
+	// refreshInterval is the time between two lookups of the partitions' leaders. The lookups must be periodic, because a broker
+	// that is no longer the leader may keep answering without an error.
 	refreshInterval = 10 * time.Second
 	// maxUndecided is how long a watcher that has never read the log keeps trying to read it, before it polls instead.
 	maxUndecided = 10 * time.Second
@@ -86,8 +86,8 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 			byLeader[leader] = append(byLeader[leader], &topiclog.Part{Partition: p})
 		}
 	}
-	// Perhaps only some brokers have a sidecar. The choice between the log and polls must not depend on which broker is asked
-	// first.
+	// Once a read has reached a sidecar, ask all brokers, because perhaps only some have one. Otherwise the choice between
+	// reading the log and polling would depend on which broker is asked first.
 	asksAll, hasRecords := s.hasMetKcoord(), false
 	for _, parts := range byLeader {
 		topic.Tail(ctx, s.o.Brokers, parts)
@@ -118,7 +118,8 @@ func (s *session) hasMetKcoord() bool {
 		slices.ContainsFunc(s.partitions, func(p *partition) bool { return errors.Is(p.err, cluster.ErrBehindKcoord) })
 }
 
-// useLog makes the log the source, or updates its leaders and partitions if it already is.
+// useLog makes the watcher read __consumer_offsets instead of polling. If it already reads that topic, useLog only updates the
+// topic's partitions and their leaders.
 func (s *session) useLog(ctx context.Context, topic topiclog.Topic) error {
 	wasRecreated := restore.IsOtherTopic(s.progress.topicID, topic.ID()) || len(s.partitions) > topic.Partitions
 	if wasRecreated {
@@ -198,7 +199,8 @@ func (g *group) leaveLog() {
 	}
 }
 
-// usePolls makes polls the source. The reason says why the log cannot be read.
+// usePolls makes the watcher poll the groups instead of reading __consumer_offsets. The argument reason says why that topic
+// cannot be read.
 func (s *session) usePolls(ctx context.Context, reason error) error {
 	was := s.progress.source
 	beginsToPoll := !s.isDecided || was != sourcePoll

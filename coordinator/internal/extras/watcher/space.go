@@ -15,7 +15,7 @@ func (s *session) lacksSpace() bool {
 	return s.o.Space.WouldBeShort(copies * s.written.now())
 }
 
-// recentWrites is a number of bytes that fades with time.
+// recentWrites counts the bytes that were written recently. The count decays exponentially over time.
 type recentWrites struct {
 	bytes int64
 	at    time.Time

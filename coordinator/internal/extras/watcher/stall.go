@@ -26,8 +26,8 @@ var (
 	errDisagrees = errors.New("it repeatedly differs from the coordinators")
 )
 
-// health tracks the signs that a partition's log does not reflect its coordinator's state. The sweeper changes it too, so even
-// the session's goroutine needs the lock for it.
+// health tracks the signs that a partition of __consumer_offsets does not reflect its coordinator's state. Both the session's
+// goroutine and the sweeper's change it, so both must hold the lock.
 type health struct {
 	isSuspect     bool // its groups are compared soon
 	failingSince  time.Time
@@ -48,8 +48,9 @@ type stall struct {
 	pause     time.Duration // before the next attempt to read the log
 }
 
-// noteDisagreement counts that a partition's log has disagreed with its coordinator, unless the difference may be as old as the
-// previous one. So one loss of records counts once, however many groups it affects.
+// noteDisagreement counts one disagreement between a partition of __consumer_offsets and its coordinator. It does not count a
+// difference that may already have existed at the previous disagreement. So one loss of records counts once, however many groups
+// it affects.
 //
 // REQUIRES: mu held.
 func (s *session) noteDisagreement(c *comparison, g *group) {
@@ -68,8 +69,9 @@ func (s *session) noteDisagreement(c *comparison, g *group) {
 	}
 }
 
-// findStall looks for a partition that cannot be read although its coordinator answers. Polls would not help during an outage.
-// It runs on the sweeper's goroutine.
+// findStall looks for a partition of __consumer_offsets that cannot be read although its coordinator answers. Such a partition
+// makes the watcher poll the coordinators instead. If the coordinator is down too, polling would not help. findStall runs on the
+// sweeper's goroutine.
 func (s *session) findStall(ctx context.Context) {
 	var failing []*partition
 	q := question{needsMembers: func(int, []cluster.Offset) bool { return false }}
@@ -107,7 +109,8 @@ func nameIn(partition int32, partitions int) string {
 	}
 }
 
-// pollIfStalled leaves the log if a partition has stalled.
+// pollIfStalled makes the watcher poll the coordinators instead of reading __consumer_offsets, if a partition of that topic has
+// stalled.
 func (s *session) pollIfStalled(ctx context.Context) error {
 	found := stall{topicID: s.progress.topicID, began: time.Now(), pause: minStall}
 	s.readLocked(func() {
@@ -127,8 +130,8 @@ func (s *session) pollIfStalled(ctx context.Context) error {
 	return s.usePolls(ctx, found.reason)
 }
 
-// isOver reports whether the watcher should try the log again. That requires a test read to get past the position at which it
-// stalled.
+// isOver reports whether the watcher should stop polling and read __consumer_offsets again. That requires a test read to get past
+// the offset at which the partition stalled.
 func (t stall) isOver(ctx context.Context, b Brokers, topic topiclog.Topic) bool {
 	switch {
 	case time.Since(t.began) < t.pause, topic.Partitions == 0:

@@ -14,7 +14,8 @@ const maxAge = 30 * time.Second
 // Status describes a watcher.
 type Status struct {
 	IsOn bool
-	// Sampled says why the history comes from polls. It is nil if it comes from the log, or if the brokers have no groups.
+	// Sampled says why the watcher polls the groups instead of reading __consumer_offsets. It is nil if the watcher reads that
+	// topic, or if the brokers have no groups.
 	Sampled error
 	// Problem says why some groups are unknown or out of date, or is nil.
 	Problem error

@@ -9,8 +9,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// step is one change of a group: a commit, or else deletions and changes of its members. Deletions and changes of members take
-// effect as they are added. apply then commits the entries, and drafts the events.
+// step is one change of a watched group. It is either an offset commit, or a set of deletions and membership changes. Deletions
+// and membership changes take effect as they are added to the step. Committed offsets take effect only in apply, which also
+// prepares the history events.
 type step struct {
 	g  *group
 	at millis
@@ -18,14 +19,17 @@ type step struct {
 	previous millis
 	topics   *kgroup.Catalog
 	authors  *authors // may be nil
-	// isRecent means that the step is new enough to get its topic ids from the brokers.
+	// isRecent means that the change has only just happened. So the ids that the brokers report for its topics now also apply to
+	// its offsets.
 	isRecent bool
-	// isQuiet means that the step changes the copy without events, for example because the history already has them.
+	// isQuiet means that the step updates the watcher's copy of the group, but emits no events, for example because the history
+	// already has them.
 	isQuiet bool
 	// mayLackPast means that earlier records of the group may be missing. So an offset that the watcher sees for the first time
 	// may have existed before.
 	mayLackPast bool
-	// mayBeMember means that a member may have sent the commit, although the group has none now.
+	// mayBeMember means that the group has no members now, but had some at the previous poll. So a member may have sent the
+	// commit.
 	mayBeMember bool
 
 	entries            []entry // the committed offsets
@@ -41,16 +45,18 @@ type step struct {
 	hasReplaced bool // it has replaced an offset whose record was in the log
 }
 
-// draft is the event of a step before the flush. There, session.explain adds its author, and the cause of a deletion.
+// draft is a history event that is not stored yet. When the drafts are flushed, session.explain adds the event's author, and the
+// cause of a deletion.
 type draft struct {
 	history.Event
 	g    *group
 	note *note // may be nil
-	// idleSince is the time from which the broker has counted the retention of deleted offsets.
+	// idleSince is set for an event that deletes offsets. It is the time at which their retention period began at the broker.
 	idleSince millis
 }
 
-// emit adds a draft. A quiet step returns one that is thrown away, so that callers need no check.
+// emit adds an event to the step, and returns its draft for the caller to complete. If isQuiet is set, the event is discarded,
+// but emit still returns a draft, so that callers need no nil check.
 func (s *step) emit(e history.Event) *draft {
 	if s.isQuiet {
 		return new(draft)
@@ -251,7 +257,8 @@ func (s *step) replaceID(t *topicOffsets, id [16]byte) [16]byte {
 	return former
 }
 
-// follow applies the commit of one sender, and emits an event if it is unusual.
+// follow applies the offsets that one client has committed. It emits an event if the commit differs from the way in which these
+// partitions are usually committed.
 func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, streak uint8) {
 	c.At, c.IsPending = s.at.time(), s.isOfTxn
 	isPlan := s.note != nil && s.note.IsPlan
@@ -304,7 +311,8 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 	}
 }
 
-// changes returns the changes of a commit that has an event. The entries have the previous offsets.
+// changes returns the offset changes for the event of a commit. Call it after the commit was applied, when the entries hold the
+// offsets from before the commit.
 func (s *step) changes(entries []entry, causes history.Cause) []history.Change {
 	all := make([]history.Change, 0, len(entries))
 	for i := range entries {

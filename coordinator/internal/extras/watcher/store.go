@@ -97,7 +97,8 @@ func (s *session) sample(g *group) int {
 	return len(changes)
 }
 
-// flush makes the outbox durable. Call it only between two batches of a partition.
+// flush stores the collected events and groups, and waits until they are durable. Do not call it in the middle of a record batch
+// of the broker's log.
 func (s *session) flush(ctx context.Context) error {
 	o := &s.out
 	s.addEvents(ctx)
@@ -121,7 +122,7 @@ func (s *session) flush(ctx context.Context) error {
 	return writes.Wait()
 }
 
-// addEvents completes the drafts, and adds them to the batches.
+// addEvents completes the events that were drafted since the last flush, and adds each to the batch of its shard.
 func (s *session) addEvents(ctx context.Context) {
 	o := &s.out
 	if len(o.drafts) == 0 {
@@ -265,10 +266,11 @@ func (s *session) attach(g *group) {
 	}
 }
 
-// groupsPerSecond limits the CPU time of the rounds, and how fast they can fill the disk. See weight.
+// groupsPerSecond limits how fast the watcher stores changed groups, and so its use of CPU time and disk space. A large group
+// counts as several: see weight.
 const groupsPerSecond = 400
 
-// weight is 1 for a small group, and grows with its stored size.
+// weight estimates the cost of storing the group. It is 1 for a small group, and grows with the stored size.
 func (g *group) weight() int {
 	const smallGroup, perOffset = 4 << 10, 16
 	size, previous := 0, ""
@@ -291,7 +293,7 @@ type round struct {
 	dueAt     time.Time  // of the next round
 }
 
-// stepRound does the part of a round that belongs to one tick.
+// stepRound does one tick's share of the periodic pass that stores the changed groups.
 func (s *session) stepRound(ctx context.Context) error {
 	isBetweenRounds := !s.round.isRunning && time.Now().Before(s.round.dueAt)
 	if s.isBlocked || !s.isDecided || isBetweenRounds {
@@ -323,7 +325,8 @@ func (s *session) beginRound() {
 	}
 }
 
-// continueRound stores groups up to a total weight, and ends the round after the last one.
+// continueRound stores the next groups of the periodic pass over the changed groups. It stops when their total weight reaches
+// most. After the last group, it ends the pass.
 func (s *session) continueRound(ctx context.Context, most int, withSamples bool) error {
 	r := &s.round
 	s.now = now()
@@ -368,7 +371,7 @@ func (s *session) isSettled(g *group) bool {
 	return !g.isDirty && g.lostSince == 0 && g.through.Offset <= s.progress.positions[g.partition].Offset
 }
 
-// lastRound stores the changed groups without pauses, as far as the time allows.
+// lastRound stores the changed groups when the watcher closes. It does not pause between groups, and gives up after maxClose.
 func (s *session) lastRound(ctx context.Context) error {
 	const weightPerStep, sampledGroups = 1000, 5000
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxClose)

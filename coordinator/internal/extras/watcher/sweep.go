@@ -10,22 +10,25 @@ import (
 )
 
 const (
-	// A sweep compares each group once, and begins at most once in sweepInterval. The sweeper works in rounds of its own, which have
-	// nothing to do with the type round. Each compares up to urgentPerRound urgent groups, and groupsPerRound others.
+	// A sweep compares the watcher's copy of each group with the group's coordinator. It begins at most once in sweepInterval.
+	// The sweeper does this work in small rounds, which are unrelated to the type round. Each round compares up to urgentPerRound
+	// urgent groups, and up to groupsPerRound others.
 	roundPause     = 2 * time.Second
 	groupsPerRound = 200
 	urgentPerRound = 2000
 	sweepInterval  = 30 * time.Second
-	// Lists of all groups are pollInterval apart, or listPause for each listed group if that is longer.
+	// After it has listed all groups, the sweeper waits listPause times the number of groups before it lists them again, and at
+	// least pollInterval.
 	listPause = 300 * time.Microsecond
 )
 
-// sweeper compares all groups with their coordinators while the watcher reads the log. It has its own goroutine, and reads
-// the session only under the lock.
+// sweeper checks the watcher's copies of all groups against their coordinators, while the watcher reads __consumer_offsets. It
+// has its own goroutine, and reads the session only under the session's lock.
 type sweeper struct {
 	s *session
-	// urgent lists the groups of partitions whose copies may be wrong, and the groups that only one side knows: the broker's list
-	// or the watcher. ordinary lists the remaining groups of the current sweep.
+	// urgent lists the groups to compare first. These are the groups that only the broker lists, those that only the watcher
+	// knows, and those in partitions for which the watcher's data may be wrong. ordinary lists the remaining groups of the
+	// current sweep.
 	urgent, ordinary []string
 	sweepAt, listAt  time.Time // the earliest times of the next sweep, and the next list of all groups
 }
@@ -62,7 +65,8 @@ func (w *sweeper) isListDue() bool {
 	return slices.ContainsFunc(w.s.partitions, func(p *partition) bool { return p.isComparable() && (p.isSuspect || w.isSweepDue()) })
 }
 
-// plan fills the queues of groups to compare. The broker's list only selects these groups, so an incomplete list causes no event.
+// plan fills the queues of groups to compare. It uses the broker's list of groups only to choose them. So an incomplete list
+// cannot cause a false event in the history.
 func (w *sweeper) plan(ctx context.Context) {
 	unmatched, total, err := w.list(ctx)
 	w.listAt = time.Now().Add(max(pollInterval, time.Duration(total)*listPause))
@@ -109,8 +113,9 @@ func (w *sweeper) list(ctx context.Context) (ids map[string]bool, total int, err
 	return ids, total, err
 }
 
-// compare compares groups with their coordinators. It skips those whose partition cannot be read. After a failure it marks the
-// partition as suspect, so that a later round tries again.
+// compare checks the watcher's copies of some groups against their coordinators. It skips a group if the watcher has not caught
+// up with its partition of __consumer_offsets. If a check fails, compare marks that partition as suspect, so that a later round
+// tries again.
 func (w *sweeper) compare(ctx context.Context, ids []string) {
 	s := w.s
 	s.locked(func() {

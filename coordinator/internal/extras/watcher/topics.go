@@ -198,8 +198,8 @@ func (s *session) addListedIDs(g *group) {
 	}
 }
 
-// followCatalog makes consumer groups link their offsets to their members again after the catalog has changed. Their assignments
-// identify topics only by id.
+// followCatalog marks all consumer groups as stale if the catalog of topics has changed, so that they work out again which member
+// reads each partition. That depends on the catalog, because their assignments identify topics only by id.
 func (s *session) followCatalog() {
 	if s.catalog == s.o.Catalog() {
 		return

@@ -15,8 +15,9 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// confirmPause is the time between the two answers that prove a difference. Before Kafka 4, a coordinator changes its memory
-// shortly before or after it writes its log.
+// confirmPause is how long the watcher waits before it asks a coordinator again, if the first answer differs from
+// __consumer_offsets. One answer proves nothing: before Kafka 4, a coordinator updates its memory shortly before or after it
+// writes its log.
 const confirmPause = time.Second
 
 // Verify waits until the watcher's copy of some groups is at least as new as their coordinators' state at the time of the
@@ -77,7 +78,8 @@ func (w *Watcher) ScanVerified(ctx context.Context, ids []string, visit func(lag
 	return cmp.Or(w.visitCopies(s, groups, isVerified, visit), err)
 }
 
-// scope says for which groups a comparison asks for the members.
+// scope selects the groups whose members the watcher requests, in addition to their offsets, when it compares groups with their
+// coordinators.
 type scope bool
 
 const (
@@ -85,9 +87,9 @@ const (
 	withMembers scope = true  // for all
 )
 
-// compareGroups corrects the watcher's copies of some groups, and returns the comparisons that have failed. It runs outside the
-// session's goroutine, so that a slow coordinator does not delay the log. If the watcher is polling, the first call of afterSync
-// already does all the work.
+// compareGroups compares the watcher's copies of some groups with their coordinators, and corrects the copies. It returns the
+// comparisons that have failed. It runs outside the session's goroutine, so that a slow coordinator does not delay the reading of
+// __consumer_offsets. If the watcher is polling instead, the first call of afterSync already does all the work.
 func (w *Watcher) compareGroups(ctx context.Context, ids []string, sc scope) (failed []*comparison, err error) {
 	var all []*comparison
 	if err := w.afterSync(ctx, ids, func(s *session) { all = s.beginComparisons(ids) }); err != nil || len(all) == 0 {
@@ -106,8 +108,9 @@ func (w *Watcher) compareGroups(ctx context.Context, ids []string, sc scope) (fa
 	return slices.DeleteFunc(all, func(c *comparison) bool { return c.err == nil }), nil
 }
 
-// confirm asks again, and corrects the differences that remain. It needs stable offsets, because a coordinator can apply a
-// transaction's marker long after the log has it.
+// confirm asks the coordinators again about the groups that seemed to differ, and corrects the differences that remain. It
+// requests stable offsets (RequireStable), because a coordinator can apply a transaction's marker long after the marker is in its
+// log.
 func (w *Watcher) confirm(ctx context.Context, suspects []*comparison) error {
 	if err := wait.Sleep(ctx, confirmPause); err != nil {
 		return fmt.Errorf("the coordinator of group %q may differ from __consumer_offsets: %w", suspects[0].id, err)

@@ -56,7 +56,7 @@ func (w *Watcher) FindAny(isWanted func(id string) bool) (id string, isFound boo
 	return "", false
 }
 
-// IsCurrent reports whether the watcher has a group, and has read its changes lately.
+// IsCurrent reports whether the watcher knows a group, and has recently read the group's changes from the broker.
 func (w *Watcher) IsCurrent(id string) (is bool) {
 	w.read(id, func(g *group) {
 		if s := w.session; g.partition == polled {
@@ -88,7 +88,8 @@ func (w *Watcher) Reader(id, topic string, partition int32) (clientID, host stri
 	return clientID, host
 }
 
-// Pending returns the offsets of a group's open transactions. Polls do not show them.
+// Pending returns the partitions for which a group has offsets in open transactions. If the watcher polls the group, isPolled is
+// true, and such offsets are not visible.
 func (w *Watcher) Pending(id string) (all []entity.Pending, isPolled bool) {
 	w.read(id, func(g *group) {
 		isPolled = g.partition == polled
@@ -143,7 +144,8 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	return cmp.Or(w.visitCopies(s, groups, isCurrent, visit), err)
 }
 
-// visitCopies calls isCurrent under the lock, and visit without it. It fails if the groups' session has ended.
+// visitCopies calls visit with a copy of each group for which isCurrent returns true. It holds the watcher's lock during
+// isCurrent, but not during visit. It fails if the session s has ended.
 func (w *Watcher) visitCopies(s *session, groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) (err error) {
 	const groupsPerLock = 256
 	var copies []lag.Scanned

@@ -37,7 +37,7 @@ type Options struct {
 	Shards  int
 	// Owner reports whether kcoord has a group, and whether that group is being moved.
 	Owner func(id string) (isOwn, isMoving bool, err error)
-	// Check returns an error while the broker cannot own groups.
+	// Check returns an error while kcoord is the owner of all groups. The watcher does not run during that time.
 	Check   func() error
 	Catalog func() *kgroup.Catalog
 	Space   *diskspace.Disk // may be nil
@@ -64,17 +64,18 @@ type Watcher struct {
 	waiters  map[*waiter]struct{}
 }
 
-// waiter is a caller that waits until the watcher has read all that the broker had acknowledged before the call.
+// waiter is a caller that waits until the watcher has read every change that the broker acknowledged before the call.
 //
-// Tickets order waits and reads without a clock. A waiter draws the next number, and each read notes the latest number before it
-// begins. So only a read with at least the waiter's ticket can end the wait.
+// Tickets tell, without a clock, whether a read began after a wait. Each waiter takes the next ticket number, and each read notes
+// the latest number before it begins. A read can end the wait only if its number is at least the waiter's.
 type waiter struct {
 	groups   []string // polls remove those that they have got
 	isForAll bool
-	// needsNoPoll means that only the log matters. If it cannot be read, the wait ends.
+	// needsNoPoll means that the caller waits only for a read of __consumer_offsets. If the watcher cannot read that topic, the
+	// wait ends without a poll.
 	needsNoPoll bool
-	// then runs at the end of the wait, on the session's goroutine and under the lock. Its changes are durable before the
-	// wait ends. It may be nil.
+	// The function then runs at the end of the wait, on the session's goroutine and under the lock. The caller is released only
+	// after the function's changes are durable. It may be nil.
 	then   func(*session)
 	ticket uint64
 	err    error // the brokers refuse a poll
@@ -129,15 +130,16 @@ func (w *Watcher) run(ctx context.Context) {
 
 func (w *Watcher) shardOf(id string) int { return int(entity.Partition(id, w.o.Shards)) }
 
-// Announce notes a request that changes a group at the broker. It does not wait.
+// Announce tells the watcher about a request that changes a group at the broker, so that the history can name its author. It does
+// not wait.
 func (w *Watcher) Announce(group string, p *history.Passage) {
 	if w != nil && p != nil {
 		w.guard(func() { w.authors.announce(group, p) })
 	}
 }
 
-// Sync waits until the history of a group has all that the broker had acknowledged before the call. If the context ends first,
-// the error says what the watcher is doing.
+// Sync waits until the group's history includes every change that the broker acknowledged before this call. If the context ends
+// first, the error says what the watcher is doing.
 func (w *Watcher) Sync(ctx context.Context, group string) error {
 	return w.afterSync(ctx, []string{group}, nil)
 }
@@ -145,8 +147,8 @@ func (w *Watcher) Sync(ctx context.Context, group string) error {
 // SyncAll is like Sync, for all groups. If the watcher polls and there are many groups, SyncAll does not wait for a poll.
 func (w *Watcher) SyncAll(ctx context.Context) error { return w.await(ctx, &waiter{isForAll: true}) }
 
-// Save makes the watcher's copy of a group durable, and returns its offsets. Otherwise ordinary commits are stored only
-// periodically. After a crash, no poll could recover those commits if the group had been deleted.
+// Save makes the watcher's copy of a group durable, and returns the group's offsets. Without Save, ordinary commits are stored
+// only periodically. If the group were deleted and kcoord crashed, no poll could recover the unsaved commits.
 func (w *Watcher) Save(ctx context.Context, group string) ([]history.Change, error) {
 	var offsets []history.Change
 	err := w.afterSync(ctx, []string{group}, func(s *session) {
@@ -162,8 +164,8 @@ func (w *Watcher) Save(ctx context.Context, group string) ([]history.Change, err
 	return offsets, nil
 }
 
-// SyncGivenBack is Sync for a group that kcoord has just written to the broker for the last time.
-// All later records are those of clients.
+// SyncGivenBack is like Sync, for a group that kcoord has just given back to the broker. kcoord has made its last write to the
+// group there, so all later records come from clients.
 func (w *Watcher) SyncGivenBack(ctx context.Context, group string) error {
 	return w.afterSync(ctx, []string{group}, func(s *session) {
 		if g := s.find(group); g != nil {

@@ -27,7 +27,8 @@ type Options struct {
 	Markers  *marker.Sender
 	Log      zerolog.Logger
 	Config   func() *txn.Config
-	// Until returns the rest of a retention time, not counting jumps of the clock.
+	// Until returns how much of a retention period is left, given the period's end and its length. Jumps of the clock do not
+	// count as elapsed time.
 	Until func(end time.Time, retention time.Duration) time.Duration
 
 	PreviousEpoch int32
@@ -57,7 +58,7 @@ type Comparison struct {
 	closed  bool
 }
 
-// New reads the notes about earlier restores. Call it before a shard opens.
+// New returns a Comparison that knows where the logs ended at the latest restore. Call it before a shard opens.
 func New(o Options) *Comparison {
 	c := &Comparison{o: o, restored: make([]atomic.Int64, len(o.Shards)), froze: make(chan struct{}, 1), surveyor: marker.SurveyorOf(o.Brokers)}
 	c.unwrittenChanged, c.sent.byName = make(chan struct{}, 1), map[string]*sentMarker{}
@@ -71,7 +72,8 @@ func New(o Options) *Comparison {
 	return c
 }
 
-// Open reads which partitions still need markers. Call it before a shard opens. Writes stop waiting when the context ends.
+// Open reads the stored list of partitions that still need transaction markers. Call it before a shard opens. When ctx ends,
+// later writes to this list no longer wait for the disk.
 func (c *Comparison) Open(ctx context.Context, backend storage.Backend) error {
 	return c.unwritten.open(ctx, backend)
 }
@@ -94,8 +96,8 @@ func (c *Comparison) hasRestore() bool {
 	return false
 }
 
-// After calls f(nil) as soon as transactions are served. If the brokers do not answer, f gets an error that wraps
-// shard.ErrLoading.
+// After calls f(nil) as soon as the logs have been compared with the brokers, so that transactions may be served. If the brokers
+// do not answer, f gets an error that wraps shard.ErrLoading.
 func (c *Comparison) After(f func(error)) {
 	c.mu.Lock()
 	known, closed := c.known.Load(), c.closed
@@ -158,8 +160,9 @@ func (c *Comparison) RetireProducers(reason string) error {
 	return nil
 }
 
-// Run releases the waiting transactions when the brokers have answered. Then, until the context ends, it resolves the restored
-// transactions that still wait for their partitions, and watches for missing partitions to return.
+// Run compares the logs with the brokers, and then lets the waiting transactions proceed. After that it has two tasks, until the
+// context ends. It resolves the restored transactions that still wait for an answer from their partitions. And it watches for
+// missing partitions to return.
 func (c *Comparison) Run(ctx context.Context) {
 	if !c.known.Load() && !c.awaitBrokers(ctx) {
 		return
@@ -201,7 +204,8 @@ func (c *Comparison) awaitBrokers(ctx context.Context) bool {
 		}
 	}
 	c.release(nil)
-	// The shards have also delayed their markers. If a shard fails now, it sends its markers when it opens again.
+	// The shards have delayed their transaction markers during the comparison, so let them continue. Errors need no handling: a
+	// shard that fails now sends its markers when it opens again.
 	c.o.Shards.DoAll(txn.Resume{}, func([]txn.Response, error) {})
 	return true
 }

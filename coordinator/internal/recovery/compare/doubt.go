@@ -24,11 +24,11 @@ type InDoubt struct {
 	MayBeCommit bool
 }
 
-// Search is what the brokers show after a restore.
+// Search is the result of searching the brokers for open transactions whose decision a restore may have lost.
 type Search struct {
-	// Suspects contains the open transactions of producer ids that kcoord does not serve, except those for which kcoord has
-	// stored markers to write later. A suspect is in doubt if no coordinator knows it, for example because its transactional id
-	// was created after the backup.
+	// Suspects contains the transactions that are open at the brokers under a producer id that kcoord does not serve. It omits
+	// those whose markers kcoord has stored and will write later. A suspect is in doubt if no coordinator knows it, for example
+	// because its transactional id was created after the backup.
 	Suspects map[txn.ProducerID]InDoubt
 	// Unavailable lists the partitions that could not be searched. They may have further suspects.
 	Unavailable txn.Topics
@@ -47,9 +47,10 @@ func (c *Comparison) InDoubt() (all []InDoubt) {
 	return all
 }
 
-// SearchDoubts forgets the transactions in doubt that other tools have ended. For a restored log, it also returns the open
-// transactions that may be in doubt (see Search.Suspects). That search begins at each start, and lasts until ConfirmDoubts ends
-// it. If there is nothing to do, SearchDoubts asks no broker.
+// SearchDoubts updates the transactions in doubt, which are open transactions whose decision a restore may have lost. It forgets
+// those that other tools have ended. For a restored log, it also searches for new candidates (see Search.Suspects). After each
+// start of the node, every call searches until ConfirmDoubts declares the search complete. If there is nothing to do,
+// SearchDoubts asks no broker.
 func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
 	if c.hasSearched.Load() && len(c.unwritten.all(markerInDoubt)) == 0 {
 		return Search{}, nil
@@ -85,15 +86,16 @@ func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]InDoubt {
 	return suspects
 }
 
-// serves reports whether the producer id of a transactional id can be used. It loads the transactional id, which retires the
-// producer id if it comes from before a restore.
+// serves reports whether the producer id of a transactional id is still usable. It loads the transactional id first. If the
+// producer id dates from before a restore, the load fences it for good, and the result is false.
 func (c *Comparison) serves(id string) bool {
 	x, err := c.explain(id)
 	return err == nil && !x.Producer.Epoch.Fences()
 }
 
-// mayHaveMarker reports whether some partition has seen a later producer epoch than that of an open transaction. If so, the
-// transaction was decided, but the brokers do not say how. The markers of a retired producer id do not count.
+// mayHaveMarker reports whether a producer's open transaction may have its marker in some partitions. The sign is a partition
+// with a later producer epoch than that of the transaction. The transaction was then decided, but the brokers do not say how. The
+// highest epoch does not count, because it only shows that the producer id was retired.
 func mayHaveMarker(seen []marker.PartitionState) bool {
 	earliestOpen, latest := txn.Epoch(math.MaxInt16), state.NoEpoch
 	for _, p := range seen {
@@ -107,8 +109,9 @@ func mayHaveMarker(seen []marker.PartitionState) bool {
 	return earliestOpen < latest
 }
 
-// ConfirmDoubts stores open transactions that no coordinator knows as being in doubt. Pass isComplete to end the search, once all
-// partitions have answered and a coordinator knows each of the other suspects.
+// ConfirmDoubts stores some open transactions as being in doubt, after the caller has confirmed that no coordinator knows them.
+// isComplete ends the search of SearchDoubts. Set it only if all partitions have answered, and every other suspect is known to
+// some coordinator.
 func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
@@ -124,8 +127,9 @@ func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 	return nil
 }
 
-// Decide stores an operator's decision. The markers are written later, also after a restart. Decide returns false and changes
-// nothing unless exactly these partitions of the producer id are in doubt.
+// Decide stores an operator's decision to commit or abort a transaction in doubt. The markers are written later, even if the node
+// restarts first. x must list exactly the partitions that are in doubt for its producer id. Otherwise Decide returns false and
+// changes nothing.
 func (c *Comparison) Decide(x InDoubt, commit bool) (isDecided bool, err error) {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
@@ -154,8 +158,8 @@ func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
 	})
 }
 
-// forgetEnded settles the transactions in doubt that another tool has ended. That may have been a commit, so it sets MayBeCommit for
-// the producer's other partitions.
+// forgetEnded finds the partitions in which another tool has ended a transaction in doubt, and marks them as settled. The tool
+// may have committed the transaction. So forgetEnded sets MayBeCommit for the producer's remaining partitions.
 func (c *Comparison) forgetEnded(survey marker.Survey) {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()

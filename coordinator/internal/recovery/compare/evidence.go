@@ -12,7 +12,7 @@ import (
 type evidence struct {
 	logged txn.Explanation
 	seen   []marker.PartitionState
-	// unseen are the partitions of the logged transaction that did not describe their producers.
+	// unseen are those partitions of the logged transaction for which no broker has described the producers.
 	unseen txn.Topics
 	// missing are the partitions of the logged transaction that the brokers did not list.
 	missing txn.Topics
@@ -42,10 +42,12 @@ func (e *evidence) latestEpoch() txn.Epoch {
 	return latest
 }
 
-// provesRestore reports whether a partition has seen a producer epoch that this log cannot have used.
+// provesRestore reports whether a partition has seen a producer epoch that kcoord's log cannot have given out. That proves that
+// the log was restored.
 //
-// In transaction version 1, the markers of an abort may carry the next epoch, and a downgrade removes that fact from the logged
-// record. So the next epoch proves a restore only if the partition has records with it.
+// The epoch right after the logged one needs more care. In transaction version 1, the markers of an abort may carry that epoch,
+// and a downgrade removes this fact from the logged record. So that epoch proves a restore only if the partition has records with
+// it.
 func (e *evidence) provesRestore() bool {
 	mayBeAbort := e.logged.Version == 0 && e.status() != state.Empty
 	return e.some(func(p marker.PartitionState) bool {
@@ -53,7 +55,8 @@ func (e *evidence) provesRestore() bool {
 	})
 }
 
-// endedEpoch reports whether the markers of the logged abort had the next epoch, although its record does not say so.
+// endedEpoch reports whether the markers of the logged abort raised the producer epoch, although the record in kcoord's log does
+// not show that.
 func (e *evidence) endedEpoch() bool {
 	return e.status().Aborted() && e.latestEpoch() > e.logged.Latest && !e.provesRestore()
 }
@@ -69,13 +72,14 @@ func (e *evidence) suggestsRestore() bool {
 	})
 }
 
-// wasExamined reports whether an earlier comparison has retired the producer id. Its remaining transactions are in doubt.
+// wasExamined reports whether an earlier comparison with the brokers has retired the producer id. If so, any transaction of that
+// producer that is still open needs an operator's decision.
 func (e *evidence) wasExamined() bool {
 	return e.logged.Producer.Epoch.Fences() && e.status() != state.Empty
 }
 
-// unlogged returns the partitions that have an open transaction of the producer, but are not part of its logged transaction. If
-// the log is complete, their open records have arrived after their marker.
+// unlogged returns the partitions in which the producer has an open transaction, although kcoord's log does not list them. If the
+// log is complete, the open records must have arrived after the marker of their transaction.
 func (e *evidence) unlogged() txn.Topics {
 	var topics []txn.Topic
 	for _, p := range e.seen {

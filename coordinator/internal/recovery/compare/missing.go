@@ -32,8 +32,8 @@ type VanishedTopics interface {
 	SawDeletion(name string) bool
 }
 
-// NoteMissing stores the markers that could not be written because the brokers no longer list their partitions, as reported in r.
-// It must succeed before the shard gets that report.
+// NoteMissing stores the markers for the partitions in r, so that they can be written later. They cannot be written now, because
+// the brokers no longer list these partitions. NoteMissing must succeed before r is passed to the shard.
 func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopics) error {
 	x, err := c.explain(r.TransactionalID)
 	status, _ := state.StatusOf(x.Status)
@@ -108,8 +108,9 @@ func (c *Comparison) AwaitsMarker(id txn.ProducerID, topics txn.Topics) bool {
 	return awaits
 }
 
-// followMissing writes the markers of partitions that return, until the context ends. Only this goroutine settles due markers,
-// so it never sends a marker after the producer may use the partition again.
+// followMissing writes the stored markers of missing partitions when these partitions return. It runs until the context ends. A
+// producer may use such a partition again only after its marker is recorded as settled. Only this goroutine records that, so it
+// cannot send a marker after the producer has resumed.
 func (c *Comparison) followMissing(ctx context.Context) {
 	for pause := lookupPause; ; pause = min(pause+lookupPauseStep, maxLookupPause) {
 		if err := c.markReturned(ctx); err != nil && ctx.Err() == nil {
@@ -196,8 +197,9 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 		}
 		m.Topics = state.TopicsOf(led...)
 		if x.Producer.ID == m.Producer.ID {
-			// Leave out the partitions of the logged transaction, which writes its own markers. It can be a later transaction
-			// than this marker's if an earlier release has led meanwhile.
+			// Leave out the partitions of the producer's transaction in the transaction log, because that transaction writes its
+			// own markers. It may be a later transaction than the one that m belongs to, if a node with an older release was the
+			// leader in between.
 			m.Topics = m.Topics.Without(x.Topics)
 		}
 		if len(m.Topics) > 0 {
@@ -207,10 +209,11 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 	return returned, routes, nil
 }
 
-// sendMarkers sends a stored marker to partitions that have returned. It skips a new topic of the same name, because after a
-// marker that topic would refuse the producer's next sequence number. A new topic shows in that its partitions do not know the
-// producer. But that also happens if an aborted transaction wrote no records there. So a topic with an unchanged id still gets an
-// abort marker, which fences late requests.
+// sendMarkers sends a stored marker to partitions that were missing and have returned. It skips a topic that was deleted and
+// created again, because after a marker the new topic would refuse the producer's next sequence number.
+//
+// A topic counts as new if its partitions do not know the producer. But the same is true of an old topic to which an aborted
+// transaction wrote no records. So an abort marker is still sent if the topic id is unchanged. That marker fences late requests.
 func (c *Comparison) sendMarkers(m unwrittenMarker, survey marker.Survey, routes map[string]marker.Route) error {
 	known, _ := partitionsOf(survey.Producers[m.Producer.ID])
 	var replaced txn.Topics
@@ -260,7 +263,8 @@ func (c *Comparison) judgeReturned(m unwrittenMarker, survey marker.Survey) erro
 	return nil
 }
 
-// TakeReport handles a report of the marker.Sender about returned partitions. It returns false for any other report.
+// TakeReport handles a report of the marker.Sender, if the report is about stored markers that were sent to partitions that had
+// been missing. It returns false for any other report.
 func (c *Comparison) TakeReport(req txn.Request) bool {
 	switch r := req.(type) {
 	case txn.PartitionsDeleted:
@@ -320,7 +324,7 @@ func (s *sentMarkers) topicsOf(id txn.ProducerID) (topics txn.Topics) {
 	return topics
 }
 
-// takeWritten removes the markers that are written, and returns them as settled.
+// takeWritten removes the markers that have been written, and returns them with the kind markerSettled.
 func (s *sentMarkers) takeWritten() (settled []unwrittenMarker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// holdingOffsets returns m with the field Commit set, if m belongs to a logged commit. Such a marker keeps the commit's offsets
-// from reaching the brokers until it is written.
+// holdingOffsets returns m with the field Commit set, if the transaction log shows that m's transaction is being committed. Until
+// such a marker is written, the offsets of that transaction must not reach the brokers.
 func (c *Comparison) holdingOffsets(m unwrittenMarker) (unwrittenMarker, error) {
 	if !m.isCommit() || len(m.Topics) == 0 {
 		return m, nil
@@ -20,8 +20,9 @@ func (c *Comparison) holdingOffsets(m unwrittenMarker) (unwrittenMarker, error) 
 	return m, err
 }
 
-// awaitedOutputs returns the partitions that must get a stored marker before the commit's offsets may reach the brokers. It
-// returns none after transaction.max.timeout.ms, because a deleted topic would hold the offsets back forever.
+// awaitedOutputs returns the partitions for which the offsets of a committed transaction must wait. The offsets may reach the
+// brokers only after the stored marker m was written to these partitions. The wait ends after transaction.max.timeout.ms, because
+// a deleted topic would hold the offsets back forever.
 func (c *Comparison) awaitedOutputs(m unwrittenMarker) txn.Topics {
 	if m.Commit == nil || m.Kind == markerInDoubt || c.isOlder(m, c.o.Config().MaxTimeout) {
 		return nil
@@ -36,7 +37,8 @@ type UnmarkedCommit struct {
 	Partitions []string // such as "orders-0"
 }
 
-// UnmarkedCommits returns the commits that the mirror must still wait for.
+// UnmarkedCommits returns the committed transactions that still lack markers in missing partitions. kcoord must not copy their
+// offsets to the brokers yet.
 func (c *Comparison) UnmarkedCommits() (commits []UnmarkedCommit) {
 	for _, m := range c.unwritten.all(markerDue, markerRestored) {
 		if outputs := c.awaitedOutputs(m); len(outputs) > 0 {
@@ -49,7 +51,8 @@ func (c *Comparison) UnmarkedCommits() (commits []UnmarkedCommit) {
 // MissingOutputs implements that function of marker.Options.
 func (c *Comparison) MissingOutputs(a txn.Attempt) (partitions []string) {
 	for _, m := range c.unwritten.of(a.Producer.ID) {
-		// Retiring a producer id gives its commit a new time. No later transaction has that id.
+		// The time of the decision identifies the commit. But that time changes if the producer id is retired. In that case any
+		// commit of the producer id matches, because no later transaction can use it.
 		if m.Commit != nil && (m.Commit.Decided.UnixMilli() == a.Decided.UnixMilli() || a.Producer.Epoch.Fences()) {
 			partitions = append(partitions, partitionNames(c.awaitedOutputs(m))...)
 		}

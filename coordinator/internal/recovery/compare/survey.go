@@ -31,7 +31,8 @@ func (c *Comparison) compare(ctx context.Context) error {
 		}
 		cases, _ = c.casesOf(logged, survey)
 	}
-	// Raising the epoch destroys the proof of a restore, so this comes after the producers are retired.
+	// Raise the coordinator epoch only after the producers are retired. An epoch below the one in the brokers' markers proves a
+	// restore, and raising it destroys that proof.
 	if err := c.o.Markers.ExceedEpoch(latestCoordinatorEpoch(logged, survey)); err != nil {
 		return err
 	}
@@ -47,8 +48,8 @@ func (c *Comparison) compare(ctx context.Context) error {
 	return nil
 }
 
-// resolveFrozen retires the restored transactions that still wait for an answer of their partitions. It reports whether
-// none is left. Other transactions may run meanwhile.
+// resolveFrozen handles the transactions from a restored log that still wait for their partitions to answer. It retires their
+// producer ids where it can, and reports whether none of them is left. Other transactions may run meanwhile.
 func (c *Comparison) resolveFrozen(ctx context.Context) (isDone bool) {
 	if !c.hasRestore() {
 		return true
@@ -144,7 +145,7 @@ func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence
 		}
 	}
 	for _, l := range logged {
-		// The markers of a retired producer id may date from before a restore that kcoord already knows about.
+		// Retired producer ids are no evidence. Their markers may date from before a restore that kcoord already knows about.
 		seen := latestCoordinatorEpoch([]txn.LoggedProducer{l}, survey)
 		if !l.Epoch.Fences() && 0 < c.o.PreviousEpoch && c.o.PreviousEpoch < seen {
 			return fmt.Sprintf("brokers have a marker of transactional id %q with coordinator epoch %d, but the data folder ends with %d",
@@ -175,8 +176,8 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 	return false, err
 }
 
-// retireRestored retires the producer id of a restored transaction. It first stores the partitions that get no marker now,
-// because the transactional id's record will no longer list them.
+// retireRestored retires the producer id of a transaction from a restored log. Some of the transaction's partitions cannot get a
+// marker now. retireRestored stores these first, because the record of the transactional id will no longer list them.
 func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
@@ -188,7 +189,8 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	if err != nil {
 		return err
 	}
-	// A missing partition may be open in the logged epoch, so any later epoch counts.
+	// In a missing partition, the transaction may be open with the logged epoch. So if any partition has seen a later epoch, a
+	// marker may have been written.
 	missing.MayHaveMarker = logged.MayHaveMarker || e.some(func(p marker.PartitionState) bool {
 		return p.Epoch > e.logged.Producer.Epoch && !p.Epoch.Fences()
 	})

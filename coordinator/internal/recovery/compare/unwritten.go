@@ -38,9 +38,10 @@ type unwrittenMarker struct {
 	Latest          txn.Epoch    `json:"latest"`
 	Version         int16        `json:"version"`
 
-	// Since is the start of the retention time. Records from before 0.7.0 lack it, and Commit too.
+	// Since is when the retention time of this marker began. Records from before release 0.7.0 have neither Since nor Commit.
 	Since time.Time `json:"since,omitzero"`
-	// Commit identifies the commit whose offsets are held back. It is nil for an abort, and for topics that are known to be deleted.
+	// Commit identifies the committed transaction whose consumer offsets are held back while this marker is unwritten. It is nil
+	// if the transaction was aborted, or if the marker's topics are known to be deleted.
 	Commit *txn.Committing `json:"commit,omitempty"`
 	// MayHaveMarker is true for a transaction in doubt if another partition may already have received its marker.
 	MayHaveMarker bool `json:"mayHaveMarker,omitempty"`
@@ -68,8 +69,8 @@ func (m unwrittenMarker) as(kind markerKind, topics txn.Topics) unwrittenMarker 
 	return m
 }
 
-// fencing returns a copy of m that is due to be written to the given partitions. It has the highest epoch, like the markers of a
-// retired producer id.
+// fencing returns a copy of m that is due to be written to the given partitions. The copy has the highest possible producer
+// epoch, like the markers of a retired producer id, so it fences the producer.
 func (m unwrittenMarker) fencing(topics txn.Topics) unwrittenMarker {
 	m.Latest, m.Version = math.MaxInt16, 0
 	return m.as(markerDue, topics)

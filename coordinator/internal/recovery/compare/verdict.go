@@ -6,8 +6,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// afterRestore returns the request that retires the producer id, for a log that may lack some of its transactions. Open
-// records get a marker only if the log has their decision. All others may have been committed, so they are left in doubt.
+// afterRestore returns the request that retires the producer id after a restore, when kcoord's log may lack some of the id's
+// transactions. An open transaction in a partition gets a marker only if the log contains its commit or abort. Any other open
+// transaction may have been committed, so it is left in doubt.
 func (e *evidence) afterRestore() txn.Retire {
 	r := txn.Retire{TransactionalID: e.logged.TransactionalID, ProducerID: e.logged.Producer.ID, Skipped: e.missing}
 	var marked []txn.Topic
@@ -22,13 +23,15 @@ func (e *evidence) afterRestore() txn.Retire {
 	}
 	r.InDoubt = append(r.InDoubt, e.unseen...)
 	if e.status() == state.PrepareCommit {
-		// The groups were restored together with the transaction, so they hold no later one.
+		// The groups were restored from the same backup as the transaction, so they cannot hold offsets of a later transaction.
+		// Only partitions at the brokers are skipped.
 		r.Skipped = atBrokers(e.logged.Topics).Without(state.TopicsOf(marked...))
 	}
 	return r
 }
 
-// isDecided reports whether the open records of a partition certainly belong to the logged decision.
+// isDecided reports whether the open transaction in a partition is certainly the one whose commit or abort kcoord's log has
+// recorded.
 func (e *evidence) isDecided(p marker.PartitionState) bool {
 	if !e.status().Preparing() || !e.isLogged(p) {
 		return false
@@ -36,12 +39,13 @@ func (e *evidence) isDecided(p marker.PartitionState) bool {
 	if p.Epoch < e.logged.Latest {
 		return true // its marker would have raised the epoch
 	}
-	// In version 1, the next transaction has the same epoch. But it begins only after a marker.
+	// In transaction version 1, the producer's next transaction has the same epoch. But that transaction begins only after a
+	// marker, so the partition must have none yet.
 	return p.Epoch == e.logged.Producer.Epoch && e.logged.Version < 2 && p.CoordinatorEpoch < 0
 }
 
-// mayHaveEndedPartly reports whether a partition may already have the marker of an open transaction. Version 1 keeps the epoch,
-// so the marker of an earlier transaction looks the same.
+// mayHaveEndedPartly reports whether some partition may already have the marker of an open transaction. In transaction version 1,
+// all transactions of a producer share an epoch, so the marker of an earlier transaction looks the same.
 func (e *evidence) mayHaveEndedPartly() bool {
 	return mayHaveMarker(e.seen) || e.status() == state.Ongoing && e.logged.Version < 2 && e.some(func(p marker.PartitionState) bool {
 		return !p.IsOpen && p.Epoch == e.logged.Producer.Epoch && e.isLogged(p)

@@ -1,5 +1,6 @@
-// Package drain tells the next start or the next leader which open transactions have no records in flight. Without that
-// proof, an abort of transaction version 1 puts its partitions in doubt. If kcoord may not ask them, the producer's epoch then ends.
+// Package drain tells the next start or the next leader which open transactions have no records in flight. Without that proof,
+// an abort under transaction version 1 must assume that a record can still reach the partitions after the marker. If kcoord lacks
+// the right to ask those partitions for such records, it then has to end the producer's epoch.
 //
 // A drain holds back new writes, and waits for the responses to the others, including those that followers have forwarded.
 // Then it stores the proof: the coordinator epoch, and the producers whose records may still arrive.
@@ -32,9 +33,10 @@ import (
 )
 
 const (
-	// maxPause is the longest time between two attempts.
+	// maxPause is the longest pause before a drain repeats a check, or retries a write that has failed.
 	maxPause = 50 * time.Millisecond
-	// storeTimeout is how long a slow disk can delay a stop or a transfer.
+	// storeTimeout limits the wait for storing the result of a drain, so that a slow disk cannot delay a shutdown or a transfer
+	// of the leadership for longer.
 	storeTimeout = time.Second
 )
 
@@ -75,8 +77,8 @@ func Open(closing context.Context, o Options) *Drainer {
 	return d
 }
 
-// Prepare passes the result of the previous coordinator's drain to a shard's state machine. Call it for each new machine; only
-// the first one of each shard gets that result.
+// Prepare tells a shard's state machine which producers may still have writes in flight, as the previous coordinator recorded
+// when it stopped. Call it for each new machine. Only the first machine of each shard gets this information.
 func (d *Drainer) Prepare(index int, m *txn.Machine) {
 	if isFirst := !d.hasOpened[index].Swap(true); isFirst && d.inherited != nil {
 		m.InheritWrites(d.inherited.unanswered)
@@ -111,7 +113,9 @@ func (d *Drainer) Drain(ctx context.Context) (resume func()) {
 	return resume
 }
 
-// run is one drain. It closes drained when its wait for the writes ends, and stored when the proof is stored, or cannot be.
+// run performs one drain: it holds back new writes, waits for those in flight, and stores the outcome for the next coordinator
+// (see proof). It closes the channel drained when the wait ends. It closes the channel stored when the outcome is stored, or
+// cannot be stored.
 func (d *Drainer) run(waiting, holding context.Context, drained, stored chan<- struct{}) {
 	d.draining.Lock()
 	defer d.draining.Unlock()

@@ -18,8 +18,9 @@ const proofShard = upgrade.LedgerShard - 9
 // proofKey does not begin with one of Kafka's record types, so indexes assign the record to no group or transactional id.
 const proofKey = "kcoord.drain"
 
-// proof names the producers whose records may still arrive after a drain. It is stored as varints: the epoch, the number of
-// producers, and their ids. A later release may append more.
+// proof is the stored result of waiting for all writes in flight (a drain). It lists the producers whose records may still reach
+// the brokers. It is stored as varints: the coordinator epoch, the number of producers, and their ids. A later release may append
+// more fields.
 type proof struct {
 	epoch      int32
 	unanswered map[txn.ProducerID]bool
@@ -51,8 +52,9 @@ func recordOf(value []byte) storage.Record {
 	return storage.Record{Key: []byte(proofKey), Value: value, Time: time.Now()}
 }
 
-// take returns the stored proof, or nil. The proof cannot count again, because the coordinator epoch has been raised since. take
-// still deletes it, without a sync, because epochs can repeat if the file that stores them is lost.
+// take returns the stored proof, or nil, and deletes it. A proof is valid only for the next coordinator epoch, so normally no
+// later start could use it anyway. The deletion is a precaution, because epochs can repeat if the file that stores them is lost.
+// take does not wait for a sync.
 func (d *Drainer) take() (p *proof, _ error) {
 	log, err := d.o.Backend.Open(proofShard, func(storage.Offset, error) {})
 	if err != nil {

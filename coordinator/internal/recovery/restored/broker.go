@@ -22,8 +22,9 @@ const (
 	onlyThere // only the broker serves streams groups and share groups
 )
 
-// groupAtBroker returns the sorted offsets of a group at the broker, unless clients use the group there. If the mirror had
-// already found that clients bypass kcoord, groupAtBroker ignores them and returns the offsets.
+// groupAtBroker returns the sorted offsets that the broker has for a group. It returns no offsets if clients use the group at the
+// broker. The exception is a group whose clients were already known to bypass kcoord: its offsets are returned even while they
+// are active.
 func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownGroup) (there []cluster.Offset, _ use, err error) {
 	broker, err := c.coordinatorOf(ctx, name, c.mayBeMirrored(ctx, own))
 	if broker == nil {
@@ -50,8 +51,9 @@ func (c *Comparer) groupAtBroker(ctx context.Context, name entity.Name, own ownG
 	return there, unused, err
 }
 
-// mayBeMirrored reports whether the brokers may have a copy of a group even though they list no __consumer_offsets, which happens
-// after their restart. A group without a record of the mirror may still have been copied after the backup.
+// mayBeMirrored reports whether the brokers may have a copy of a group even if they do not list __consumer_offsets. Brokers can
+// omit that topic after a restart. The restored log may have no record that the group was copied, because the copy may have been
+// made after the backup.
 func (c *Comparer) mayBeMirrored(ctx context.Context, own ownGroup) bool {
 	if c.Mirror.IsTurnedOff() {
 		return false

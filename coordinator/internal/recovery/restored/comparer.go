@@ -27,10 +27,10 @@ type Options struct {
 	Commits *commitlog.Log
 	Owners  *owners.Owners
 	Mirror  *mirror.Mirror
-	// Group and Txn send a request to the shard of its name, even if the broker owns the name.
+	// Group and Txn send a request to the shard of its group or transactional id, even if the broker owns that group or id.
 	Group func(group.Request) (group.Response, error)
 	Txn   func(txn.Request) (txn.Response, error)
-	// AwaitTopics fails while groups have offsets of earlier topics with the names in a request.
+	// AwaitTopics fails if a request names a topic that was recreated, as long as groups still have offsets of the old topic.
 	AwaitTopics func(group.Request) error
 	Log         zerolog.Logger
 }
@@ -39,7 +39,7 @@ type Options struct {
 type Comparer struct {
 	Options
 
-	// These fields are indexed by entity kind: see mayHaveNames.
+	// hasNames and lackedAt cache the results of mayHaveNames. They are indexed by entity.Kind.
 	hasNames [2]atomic.Bool
 	lackedAt [2]atomic.Pointer[time.Time]
 
@@ -95,7 +95,8 @@ func isDenied(err error) bool {
 		errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
 }
 
-// warnEvery is the time between two equal warnings, each of which may stand for many names.
+// warnEvery is the shortest time between two warnings with the same message. So one warning may stand for many groups or
+// transactional ids.
 const warnEvery = time.Minute
 
 func (c *Comparer) warn(name entity.Name, err error, message string) {
@@ -148,11 +149,12 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, er
 	return may, nil
 }
 
-// requestTimeout limits each request to a broker. The driver repeats the whole phase.
+// requestTimeout limits each request to a broker. After a timeout, the whole phase fails and is retried.
 const requestTimeout = 10 * time.Second
 
-// coordinatorOf returns the broker's coordinator of a group or transactional id. It returns nil if the brokers lack their
-// internal topic, and so cannot have it. With mustAsk, it ignores that the topic is missing.
+// coordinatorOf returns the broker that coordinates a group or transactional id. It returns nil if __consumer_offsets or
+// __transaction_state does not exist, because the brokers then cannot have that group or id. If mustAsk is true, it asks for the
+// coordinator even in that case.
 func (c *Comparer) coordinatorOf(ctx context.Context, name entity.Name, mustAsk bool) (kmsg.Requestor, error) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

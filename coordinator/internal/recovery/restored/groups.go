@@ -37,7 +37,8 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 	case errors.Is(err, kerr.InvalidGroupID):
 		return ownership.Kcoord, nil
 	case isDenied(err) && (own.Record == nil && !p.wasMoving || c.Mirror.IsTurnedOff()):
-		// An account that has never reached the group at the broker cannot have changed it there.
+		// kcoord's account may not access the group at the broker. If it has never reached the group there, kcoord cannot have
+		// changed the broker's copy.
 		return c.uncompared(name, err), nil
 	case err != nil:
 		return ownership.Nobody, err
@@ -57,7 +58,7 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 	return ownership.Kcoord, c.continueFrom(ctx, name, there, p)
 }
 
-// ownGroup is a group in kcoord. Its Record is the mirror's note.
+// ownGroup is kcoord's side of a group that is compared with the broker. Its field Record holds the mirror's record of the group.
 type ownGroup struct {
 	group.Copied
 	offsets []cluster.Offset
@@ -100,9 +101,9 @@ func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []c
 	return err
 }
 
-// findNewer returns the broker's offsets that are newer than the restored ones. If mayReplace is false, the mirror must treat the
-// broker's other offsets as those of a client that bypasses kcoord. In doubt, the lower offset wins, because that skips no
-// record.
+// findNewer returns the broker's offsets that are newer than the restored ones. If it cannot tell which offset is newer, it
+// prefers the lower one, because that skips no record. If mayReplace is false, the mirror must treat the broker's other offsets
+// as the commits of a client that bypasses kcoord.
 func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup, there []cluster.Offset, p past) (newer []cluster.Offset, mayReplace bool, err error) {
 	differing := slices.DeleteFunc(slices.Clone(there), func(o cluster.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
@@ -112,11 +113,13 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	const seemsOlder = "the broker's higher offsets of a restored group seem older than the restored log, and do not count: the group was bypassed, or the clocks differ"
 	isNotLower := func(o cluster.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
-		// A later change may come from the same client, or from a reset after the operator has ended the bypass.
+		// A change at the broker since then may come from the client that bypassed kcoord. But it may also be a reset that
+		// followed after the operator had ended the bypass.
 		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
 		return slices.DeleteFunc(mirror.SinceBypass(own.Record, differing), isNotLower), false, nil
 	}
-	// The mirror may write an older offset after the group's latest commit.
+	// The mirror's own write at the broker can be later than the group's latest commit, and still carry an older offset. So use
+	// the later of the two times.
 	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
 	if p.isLatest && len(unnoted) == 0 {

@@ -13,11 +13,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// wasMoving is the Data of a mark (see Mark) that has replaced an unfinished move, in a phase in which kcoord did not serve the
-// group or transactional id.
+// wasMoving is the Data of a mark (see Mark) for a group or transactional id that was changing its owner in the restored log. It
+// is used only if kcoord did not serve the group or id in that phase of the change.
 const wasMoving = "moving"
 
-// latestPrefix precedes the time in the Data of a mark (see Mark) if no newer log exists than the restored one.
+// latestPrefix begins the Data of a mark (see Mark) if the restored log is the newest one that exists. The time follows the
+// prefix.
 const latestPrefix = "latest "
 
 // servedUntil parses the Data of a mark (see Mark) for a group or transactional id that was not being moved. It returns a time at

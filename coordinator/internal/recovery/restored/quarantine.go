@@ -12,12 +12,14 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// quarantined is the phase of a restored group or transactional id whose records cannot be read. Like ownership.Restored, it
-// holds the requests. But it does not count toward the limit of concurrent comparisons.
+// quarantined is the phase of a restored group or transactional id whose records cannot be read. Requests for it are held back,
+// as in the phase ownership.Restored. But it does not count toward the limit on how many of them are compared with the brokers at
+// once.
 const quarantined ownership.Phase = "restored-quarantined"
 
-// A quarantine usually ends with a start of a newer release. While kcoord runs, it ends only if the record is removed, for
-// example because its transaction is aborted. So the pauses between two reads grow.
+// The pauses between two attempts to read a quarantined record grow, because the attempts rarely succeed. Usually only a newer
+// release can read the record. While kcoord runs, the quarantine ends only if the record is removed, for example because its
+// transaction is aborted.
 const firstPause, maxPause = time.Second, time.Minute
 
 // awaitReadable waits until the records of a quarantined group or transactional id can be read.
@@ -44,7 +46,7 @@ func (c *Comparer) awaitReadable(ctx context.Context, name entity.Name, isResume
 	return err
 }
 
-// read returns errUnreadable for a name in quarantine.
+// read tries to read a group or transactional id. It returns errUnreadable if the records are quarantined.
 func (c *Comparer) read(name entity.Name) (err error) {
 	if name.Kind == entity.Txn {
 		_, err = c.readTxn(name)

@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// compareTxn returns the owner of a restored transactional id. An id goes to the broker only after kcoord has ended its
-// restored transaction, because a decision is final.
+// compareTxn decides whether kcoord or the broker owns a transactional id after a restore. The broker gets the id only after
+// kcoord has ended the transaction in the restored log, because a decision to commit or abort is final.
 func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ownership.Owner, error) {
 	own, err := c.readTxn(name)
 	switch {
@@ -35,8 +35,8 @@ func (c *Comparer) compareTxn(ctx context.Context, name entity.Name, p past) (ow
 	there, err := c.txnAtBroker(ctx, name, change != nil)
 	switch {
 	case isDenied(err), errors.Is(err, cluster.ErrUnsupported):
-		// Keeping the id without a comparison cannot skip records. If the broker has a producer for it, that one is fenced like
-		// all others.
+		// kcoord cannot ask the broker, so it keeps the id. That cannot make a consumer skip records. If the id has a producer at
+		// the broker, that producer is fenced like all other producers after a restore.
 		return c.uncompared(name, err), nil
 	case err != nil || there == nil:
 		return ownership.Kcoord, err
@@ -82,8 +82,8 @@ func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere b
 	return t, kerr.ErrorForCode(t.ErrorCode)
 }
 
-// isLeftOver reports whether a transactional id at the broker is still in the state in which kcoord left it, when it took the id
-// over or retired it. Giving the id back would have raised its epoch.
+// isLeftOver reports whether the broker's state of a transactional id is unchanged since kcoord took the id over or retired it.
+// If kcoord had given the id back to the broker, the epoch at the broker would be higher.
 func isLeftOver(there *brokersTxn, change []byte) bool {
 	if there.State == state.Empty.String() && int64(there.TimeoutMillis) == txn.RetiredTimeout.Milliseconds() {
 		return true

@@ -96,8 +96,8 @@ func load(t testing.TB, files fs.FS, pattern string) []Line {
 	return lines
 }
 
-// TransactionLog reports whether the line belongs to __transaction_state. The type of a tombstone does not show this,
-// but its note does.
+// TransactionLog reports whether the line's record belongs to __transaction_state. For a tombstone, the field Type does not show
+// this, so the field Note decides.
 func (l *Line) TransactionLog() bool {
 	return strings.Contains(l.Type, "TransactionLog") || strings.HasPrefix(l.Note, "TransactionLogKey")
 }

@@ -32,8 +32,9 @@ type Reset struct {
 	// IsRewind means that a consumer has gone back by itself.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	// PastRefused is set only if a commit may have skipped the records of refused commits. Such an accident is only counted and
-	// logged. Its finding comes from Facts.Refusals instead, because kcoord groups cure ends that finding.
+	// PastRefused is set only if a commit may have skipped records whose transactional commit kcoord had refused. Such an
+	// accident is counted and logged, but creates no finding of its own. Facts.Refusals creates the finding instead, so that
+	// `kcoord groups cure` ends it.
 	PastRefused *PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
@@ -62,7 +63,8 @@ func (r *Reset) Kind() Kind {
 	return WasReset
 }
 
-// DismissCommand returns the command that ends a finding of a group without any other change, or "" if the kind has none.
+// DismissCommand returns the command that dismisses a group's finding without changing its offsets. It returns "" if findings of
+// this kind cannot be dismissed.
 func DismissCommand(group string, k Kind) string {
 	if k == WentPastRefused || !slices.Contains(AccidentKinds, k) {
 		return ""
@@ -122,7 +124,8 @@ func (r *Reset) explainChange() string {
 	return fmt.Sprintf("had its offsets of %s %s", partitions(r.Deleted), deleted)
 }
 
-// explainRest returns the sentences after the first one. Each begins with a period.
+// explainRest returns the accident's explanation without its first sentence. Each sentence is preceded by the period that ends
+// the previous one.
 func (r *Reset) explainRest() (text string) {
 	if r.Cause != "" {
 		text += ". The cause: " + r.Cause

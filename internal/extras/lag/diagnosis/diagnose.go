@@ -148,7 +148,8 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	return all
 }
 
-// IsStalled reports whether the facts lead to Stuck or NoMembers if a second read confirms them.
+// IsStalled reports whether the group seems to have the finding Stuck or NoMembers. A second read of the group must confirm the
+// facts before either finding is reported.
 func IsStalled(f *Facts, now time.Time) bool {
 	_, isStuck := f.stuckSince(now)
 	_, isDeserted := f.desertedSince(now)
@@ -168,7 +169,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// arrival returns the time since which a record of some age has waited.
+// arrival returns when an unread record began to wait. The argument age comes from the record's timestamp, but the result is
+// never earlier than WaitingSince.
 func (f *Facts) arrival(age time.Duration, now time.Time) time.Time {
 	return later(now.Add(-age), f.WaitingSince)
 }
@@ -176,7 +178,7 @@ func (f *Facts) arrival(age time.Duration, now time.Time) time.Time {
 // late returns the time after which the group is late.
 func (f *Facts) late() time.Duration { return max(Late, f.LateAfter) }
 
-// isLate reports whether a record of some age has waited too long.
+// isLate reports whether an unread record with the given age has waited so long that its group counts as late.
 func (f *Facts) isLate(age time.Duration, now time.Time) bool {
 	return now.Sub(f.arrival(age, now)) >= f.late()
 }
@@ -209,7 +211,8 @@ func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	if f.isBlocked(now) {
 		return later(arrived, f.Blocker.Started), true
 	}
-	// A consumer may commit the same offset again and again, so the history can know an earlier time than the commit.
+	// A consumer may commit the same offset again and again. So the history may show that the offset stopped moving before the
+	// time in p.Committed.
 	since = earlier(p.Committed, f.Past.StillSince)
 	if f.Members == 0 {
 		since = later(arrived, earlier(since, p.StillSince))
@@ -268,14 +271,15 @@ func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) 
 	return since, now.Sub(earlier(since, f.triedSince(now))) >= f.late()
 }
 
-// abandonedSince returns the time of the last commit or member of a late group, if that is long ago.
+// abandonedSince reports whether a group has late records, and has had neither commits nor members for a long time. It also
+// returns when the group last had a commit or a member.
 func (f *Facts) abandonedSince(now time.Time) (since time.Time, isAbandoned bool) {
 	since = later(f.Committed, f.Rebalanced)
 	return since, f.isLate(f.Age, now) && f.Members == 0 && !since.IsZero() && now.Sub(since) >= maxAbsence+f.LateAfter
 }
 
-// haveMembersLeft reports whether the last consumers of an empty group were members, and not consumers that assign their
-// partitions themselves.
+// haveMembersLeft reports whether an empty group was last used by members, which have since left. It is false if the group was
+// last used by consumers that assign their partitions themselves.
 func (f *Facts) haveMembersLeft() bool { return !f.Rebalanced.IsZero() && !f.hasOutsiderCommitted() }
 
 // EndsSoon reports whether less than a quarter of the retention time is left, and less than a day.
@@ -305,7 +309,8 @@ func latestRun(all []Rebalance) []Rebalance {
 	return all
 }
 
-// storm returns the repeated rebalances of the group. They no longer count after half a RebalanceWindow without any.
+// storm describes the group's repeated rebalances. It returns the zero value if the group does not rebalance repeatedly, or if
+// its last rebalance is at least half a RebalanceWindow ago.
 func (f *Facts) storm(now time.Time) (s storm) {
 	all := f.Past.Rebalances
 	if f.LateAfter > 0 { // the operator expects the group to come and go

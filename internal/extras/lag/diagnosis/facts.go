@@ -25,12 +25,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
-// Facts describe a group. A zero time is unknown.
+// Facts describe a group. A time field is zero if the time is unknown.
 type Facts struct {
 	Group   string
 	Members int
 	IsShare bool
-	// IsIgnored means that the group has no findings.
+	// IsIgnored means that a lag rule tells kcoord to ignore the group. Such a group gets no findings.
 	IsIgnored bool
 	// LateAfter replaces Late if it is longer. It does not delay the warnings about retention.
 	LateAfter time.Duration
@@ -54,8 +54,8 @@ type Facts struct {
 	WaitingSince time.Time
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
-	// Unreadable counts the partitions in which a single old offset waits, and kcoord may not read the topic. That offset may be
-	// a transaction marker, so Age ignores it.
+	// Unreadable counts the partitions that have an old lag of exactly one offset, in a topic that kcoord may not read. kcoord
+	// cannot tell whether that offset is a record or only a transaction marker, so Age ignores it.
 	Unreadable int
 	// NeverAssigned counts the records in those subscribed partitions that have neither an offset nor a member.
 	NeverAssigned int64
@@ -67,11 +67,12 @@ type Facts struct {
 	Advance    float64 // of the committed offsets during the trend, in records per minute
 	// MinutesOfSlowestPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
 	MinutesOfSlowestPartition float64
-	// TrendPause says how much the time since the latest commit has grown during the trend's period, as a fraction of that
-	// period.
+	// TrendPause compares the time since the latest commit at the start and at the end of the period over which Trend was
+	// measured. It is the increase of that time, divided by the length of the period.
 	TrendPause float64
 
-	// MayHaveMoved means that a second read has not confirmed the offset of Slowest, or the lack of members.
+	// MayHaveMoved means that the facts may be out of date: a second read of the group has not confirmed that Slowest still has
+	// the same offset, or that the group still has no members.
 	MayHaveMoved bool
 
 	Slowest Partition
@@ -79,9 +80,9 @@ type Facts struct {
 	// PendingBlocker is an open transaction with pending offsets in the group, or nil.
 	PendingBlocker *Blocker
 
-	// RecordRetention is that of the topic whose waiting records are closest to their deletion.
+	// RecordRetention describes the retention of one topic: the one whose unread records will be deleted first.
 	RecordRetention Retention
-	// OffsetRetention is that of the oldest offset of a group without members.
+	// OffsetRetention describes when the group's oldest offset expires. It applies only to a group without members.
 	OffsetRetention Retention
 
 	Past Past
@@ -89,7 +90,7 @@ type Facts struct {
 	IsPastUnread bool
 }
 
-// Partition is the partition of a group that is most likely stuck.
+// Partition describes the partition in which a group is most likely to be stuck.
 type Partition struct {
 	Topic           string
 	Number          int32
@@ -97,10 +98,11 @@ type Partition struct {
 	Record          int64         // the offset of its first waiting record; markers and gaps may precede it
 	Age             time.Duration // of its first waiting record
 	Committed       time.Time     // the earliest known commit of this offset
-	// StillSince is a time since which the offset has not moved, and the group has not gained its first member.
+	// StillSince is a time since which the offset has not moved. It is never earlier than the last time that the group went from
+	// empty to having members.
 	StillSince time.Time
-	// TriedSince is a time at which the group had members, and since which the offset has not moved although a record waited.
-	// Unlike StillSince, it stays the same when those members leave.
+	// TriedSince is a time at which the group had members and a record was waiting. The offset has not moved since then. Unlike
+	// StillSince, this time stays the same when those members leave.
 	TriedSince time.Time
 	// Others counts the group's other late partitions whose offset does not move.
 	Others int
@@ -120,7 +122,7 @@ type Blocker struct {
 // Retention says when records or offsets are deleted.
 type Retention struct {
 	Topic string // only for records
-	// Since is the time from which the retention counts.
+	// Since is the time at which the retention period began.
 	Since time.Time
 	Time  time.Duration // 0: no limit, or unknown
 	// Unknown says why the retention time is unknown, or is empty.
@@ -134,7 +136,7 @@ type Client struct{ ID, Host string }
 type Past struct {
 	Progress
 	Reset Reset
-	// ToolCommit is the time of the latest commit that came from no consumer.
+	// ToolCommit is the time of the latest commit that came from a tool rather than from a consumer.
 	ToolCommit time.Time
 	Rebalances []Rebalance // the recent ones, oldest first
 }
@@ -144,12 +146,12 @@ type Progress struct {
 	Reader       Client    // the member that has it
 	StillSince   time.Time // it has had its current offset since then, or longer
 	MembersSince time.Time // the group has had members since then, or longer
-	// The partition had the offset EarlierOffset at the time Earlier.
+	// EarlierOffset is the offset that the group had in the partition at the time Earlier.
 	Earlier       time.Time
 	EarlierOffset int64
 }
 
-// Rebalance is a rebalance, or several equal ones.
+// Rebalance describes one rebalance, or Count rebalances that are alike.
 type Rebalance struct {
 	At      time.Time
 	Count   int

@@ -5,10 +5,12 @@ import (
 	"time"
 )
 
-// tolerance is the share of the arriving records by which a consumer may seem too slow.
+// tolerance is a margin for measuring errors. Consumers count as too slow only if the lag grows by more than this fraction of the
+// arriving records.
 const tolerance = 0.1
 
-// fallsBehind reports whether kcoord has seen a record wait too long, while consumers have read and the lag has grown.
+// fallsBehind reports whether a group's consumers are running, but are too slow. That requires a growing lag, and a record that
+// kcoord has seen waiting for too long.
 func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	switch {
 	case !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
@@ -25,8 +27,8 @@ func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	return true, true
 }
 
-// keepsPace reports whether a group seems late only because its records have old timestamps. Its history must show that it is
-// fast enough to read its lag within the time Late.
+// keepsPace reports whether a group only seems late, because its records have old timestamps. That requires that the group, at
+// its recent speed, would read all waiting records of its slowest partition within the duration Late.
 func (f *Facts) keepsPace(now time.Time) bool {
 	if f.Past.Earlier.IsZero() || f.isLate(f.Waited, now) || !f.hasConsumers(now) || f.isStanding(now) {
 		return false
@@ -35,7 +37,8 @@ func (f *Facts) keepsPace(now time.Time) bool {
 	return float64(f.Slowest.Records) < perSecond*Late.Seconds()
 }
 
-// risksExpiry reports whether late records are close to their deletion. If members commit, an old timestamp alone does not make a record late.
+// risksExpiry reports whether retention will soon delete records for which the group is late. If the group's members are
+// committing, an old timestamp alone does not show that the group is late.
 func (f *Facts) risksExpiry(now time.Time) bool {
 	if f.Age < Late || !f.RecordRetention.EndsSoon(now) {
 		return false

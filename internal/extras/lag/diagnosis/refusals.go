@@ -57,7 +57,8 @@ func (f *Facts) explainRefusals() (text, command string) {
 	return text + " Stop the application first.", membercheck.CureCommand(f.Group)
 }
 
-// explainPastRefused explains the finding WentPastRefused. The argument where names a partition, or is empty.
+// explainPastRefused returns the text and the suggested command for the finding WentPastRefused. The argument where names a
+// partition, or is empty.
 func explainPastRefused(group, where string) (text, command string) {
 	return "may have skipped the records of refused commits" + where + ". kcoord cannot tell whether the application has processed them.", membercheck.CureCommand(group)
 }

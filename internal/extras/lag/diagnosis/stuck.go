@@ -64,7 +64,8 @@ func SkipCommand(f *Facts, kind Kind, now time.Time) string {
 	return shell.Command("kcoord offsets reset %s --topic %s:%s --to-offset %s", f.Group, p.Topic, p.Number, p.firstRecord()+1)
 }
 
-// explain ends a sentence with the name of the transaction.
+// explain completes the sentence in start with a description of the blocking transaction. It also returns a command that shows
+// more about that transaction.
 func (b *Blocker) explain(start string) (text, command string) {
 	switch {
 	case b.IsAtBroker:

@@ -18,16 +18,18 @@ const (
 	// brokers, so that a round takes between fastRound and slowRound.
 	minPartitions, firstPartitions, maxPartitions = 4, 128, 2_000
 	fastRound, slowRound, roundTimeout            = time.Second, 4 * time.Second, time.Minute
-	// maxRequests is the number of searches by time in flight.
+	// maxRequests limits the requests in one round that search for an offset by its timestamp.
 	maxRequests = 16
 	// readsFirst is the number of rounds in which the Finder tries to answer a query with Fetch requests alone, before it also
 	// searches by time.
 	readsFirst = 2
-	// maxRounds ends a search if a broker's answers contradict each other.
+	// maxRounds limits the rounds of requests in one search. Without it, a search might never end if a broker's answers
+	// contradict each other.
 	maxRounds = 100
-	// searchFor is how long a search continues. After that, the next query begins one for the current offsets.
+	// searchFor is the time limit of a search, in milliseconds. After it, the next query begins a new search for the offsets that
+	// are current by then.
 	searchFor = 60_000
-	// keepFor is how long the knowledge about a partition is kept without a query.
+	// keepFor is how long a Finder keeps the timestamps of a partition after the last query for it, in milliseconds.
 	keepFor = 10 * 60_000
 )
 
@@ -52,7 +54,7 @@ type Brokers interface {
 	Read(context.Context, map[Partition]Span) map[Partition]Chunk
 }
 
-// Query contains the questions that the Line of a partition must answer.
+// Query asks about the timestamps of one partition. The Finder returns a Line that can answer these questions.
 type Query struct {
 	Partition
 	Log  Log
@@ -70,7 +72,7 @@ type Moment struct {
 // Finder answers queries, and keeps the brokers' answers for later ones. It is safe for concurrent use.
 type Finder struct {
 	Brokers Brokers
-	// Precision is the largest error of an age, as a fraction of the age plus ten seconds.
+	// Precision limits the error in the estimated age of a record. The error is at most Precision * (age + 10 seconds).
 	Precision float64
 
 	mu         sync.Mutex                  // also guards the Lines of running searches
@@ -139,9 +141,9 @@ func (f *Finder) known(p Partition, log Log, now int64) *Line {
 	return l
 }
 
-// start begins each search whose partition has no search running yet, and returns the other searches as waiting. The result
-// running has the channels of the new searches, and of the searches that block the waiting ones. Each channel is closed when its
-// searches have ended.
+// start begins the given searches. If a partition already has a running search, start returns the new one in waiting instead. The
+// result running contains a channel for the searches that have begun, and the channels of the older searches that block the
+// waiting ones. Each channel is closed when its searches have ended.
 func (f *Finder) start(searches []*search, now int64) (waiting []*search, running map[chan struct{}]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -185,7 +187,8 @@ func (f *Finder) start(searches []*search, now int64) (waiting []*search, runnin
 
 // run sends rounds of requests. It finishes partitions before it begins others, so that early callers get some results.
 func (f *Finder) run(searches []*search) {
-	// The time may be too short for all partitions. A random order keeps the same ones from always missing out.
+	// The time limit may end the loop before it has reached all partitions. Shuffle them, so that it does not skip the same
+	// partitions every time.
 	rand.Shuffle(len(searches), func(i, j int) { searches[i], searches[j] = searches[j], searches[i] })
 	for open, until := slices.Clone(searches), time.Now().Add(searchFor*time.Millisecond); len(open) > 0 && time.Now().Before(until); {
 		r, rest := f.plan(open)
@@ -196,7 +199,8 @@ func (f *Finder) run(searches []*search) {
 	}
 }
 
-// round has the requests that are in flight at once, and their results. A request can name a partition only once.
+// round contains the requests that are sent at the same time, and their results. A request can name a partition only once, so
+// several searches by time in one partition need several requests.
 type round struct {
 	searches []*search             // those that are not finished
 	times    []map[Partition]int64 // the searches by time, one map for each request
@@ -207,7 +211,8 @@ type round struct {
 	took   time.Duration
 }
 
-// plan returns a round for the first few searches that have questions, and the searches after them.
+// plan builds the next round of requests from the first few open searches. It also returns the remaining searches, which must
+// wait for a later round.
 func (f *Finder) plan(open []*search) (r *round, rest []*search) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

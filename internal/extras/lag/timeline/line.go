@@ -7,15 +7,17 @@ import (
 )
 
 const (
-	// youth is added to an age before Finder.Precision applies to it. Otherwise an age near 0 would allow no error at all.
+	// youth is a margin in milliseconds. The allowed error of a record's age is Finder.Precision times (age + youth). Without the
+	// margin, an age near 0 would allow no error at all.
 	youth = 10_000
 	// maxSkew is how far a producer's clock may be ahead.
 	maxSkew = 60_000
 	// earliest is the lowest real timestamp. Records without one have 0 or -1.
 	earliest = 1
-	// firstGuess is the age that is tried before the start of a log, which may be in slow, remote storage.
+	// firstGuess is an age in milliseconds. A search by time tries this age before it tries the start of the log, because the
+	// start may be in slow, remote storage.
 	firstGuess = 3_600_000
-	// maxSpare is how many unneeded entries a Line keeps in each of its lists, the knots and the readings.
+	// maxSpare is how many unneeded entries a Line keeps in each of Line.knots and Line.readings.
 	maxSpare = 32
 )
 
@@ -31,10 +33,11 @@ type Line struct {
 	deniedAt int64     // when the latest read was refused; 0: it was not
 }
 
-// knot bounds the time of an offset, which is the highest timestamp up to that offset. Both bounds are inclusive.
+// knot gives a lower and an upper bound, both inclusive, for the time of an offset. The time of an offset is the highest
+// timestamp of all records up to that offset.
 type knot struct{ offset, low, high int64 }
 
-// MayWait reports whether a record may wait from an offset on, and before an end.
+// MayWait reports whether the partition may have a record to consume at or after offset, and before end.
 func (l *Line) MayWait(offset, end int64) bool {
 	r := l.reading(offset)
 	return r.next < end || r.untimed > 0
@@ -46,7 +49,7 @@ func (l *Line) FirstWaiting(offset int64) (first int64, isRecord bool) {
 	return w.First, w.IsRecord
 }
 
-// Waiting describes the records from an offset on.
+// Waiting describes the records that a consumer at some offset has yet to read.
 type Waiting struct {
 	First    int64 // the lowest offset at which a record may wait
 	Age      int64 // as Line.Age returns it
@@ -54,8 +57,8 @@ type Waiting struct {
 	IsRecord bool // a read has found a record at First
 }
 
-// Waiting describes the records from an offset on, with their age at a time. It runs for each offset of each group, so it looks up
-// the reading only once.
+// Waiting describes the records that a consumer at offset has yet to read, with the age that they had at the time at. It runs for
+// each offset of each group, so it calls Line.reading only once.
 func (l *Line) Waiting(offset, at int64) Waiting {
 	r := l.reading(offset)
 	w := Waiting{First: r.next, IsRecord: r.time != 0}
@@ -126,7 +129,7 @@ func (l *Line) firstAt(at int64) (_ knot, isKnown bool) {
 	return first, previous.high < at
 }
 
-// firstFrom returns the index of the first knot that is certainly not older than a time.
+// firstFrom returns the index of the first entry in l.knots whose time is certainly at or after the argument at.
 func (l *Line) firstFrom(at int64) int {
 	i, _ := slices.BinarySearchFunc(l.knots, at, func(k knot, at int64) int { return cmp.Compare(k.low, at) })
 	return i
@@ -146,7 +149,8 @@ func (l *Line) index(offset int64) int {
 	return from
 }
 
-// around returns the nearest knots at or before, and at or after an offset.
+// around returns the two entries of l.knots that enclose an offset: the last one at or before it, and the first one at or after
+// it.
 func (l *Line) around(offset int64) (before, after knot) {
 	i, after := l.index(offset), knot{offset: l.log.End, high: math.MaxInt64}
 	if i < len(l.knots) {
@@ -160,13 +164,13 @@ func (l *Line) around(offset int64) (before, after knot) {
 	return before, after
 }
 
-// isPrecise reports whether the bounds of a timestamp are close enough for its age at a time.
+// isPrecise reports whether a timestamp between low and high is known precisely enough to compute a record's age at the time at.
 func (l *Line) isPrecise(low, high, at int64) bool {
 	return float64(high-low) <= l.precision*float64(at-high+youth)
 }
 
-// split returns the timestamp to search for next, chosen to narrow the range between low and high the most. The result is false
-// if no search is needed.
+// split returns the timestamp for the next search by time. A record's timestamp is known to be between low and high, and split
+// chooses the search that narrows this range the most. The second result is false if no search is needed.
 func (l *Line) split(low, high, at int64) (int64, bool) {
 	high = min(high, at)
 	switch {
@@ -181,7 +185,8 @@ func (l *Line) split(low, high, at int64) (int64, bool) {
 	return min(max(at-int64(age), low+1), high), true
 }
 
-// learn turns the answer to a search by time into knots. All records before the found one are older than the asked time.
+// learn adds the result of a search by time to l.knots. The search has found the record r, so all records before r are older than
+// the time asked.
 func (l *Line) learn(asked int64, r Record) {
 	if r.Offset < 0 {
 		l.add(knot{l.log.End - 1, 0, asked - 1})
@@ -195,7 +200,7 @@ func (l *Line) learn(asked int64, r Record) {
 	l.add(knot{r.Offset, r.Timestamp, r.Timestamp})
 }
 
-// add adds a knot. If it contradicts the others, the log has changed, and they are dropped.
+// add adds k to l.knots. If k contradicts the known timestamps, the partition's log has changed, so add keeps only k.
 func (l *Line) add(k knot) {
 	if k.offset < l.log.Start {
 		return
@@ -241,7 +246,7 @@ func (l *Line) inherit(old *Line) {
 	}
 }
 
-// prune drops the knots that a query does not need, if there are many.
+// prune drops the entries of l.knots that q does not need. It does nothing unless there are more than maxSpare entries.
 func (l *Line) prune(q Query) {
 	if len(l.knots) <= maxSpare {
 		return

@@ -15,11 +15,13 @@ const (
 	minReadSize, maxReadSize = 16 << 10, 1<<20 + 1<<10
 	// maxUntimed limits the reads that look for a later timestamp if a record has no usable one.
 	maxUntimed = 4
-	// stalledAfter is how long an offset must stay unchanged before its reads may use the reserved half of the budget.
+	// Half of the budget for fetched bytes is reserved for stalled offsets. An offset counts as stalled when it has not changed
+	// for stalledAfter milliseconds.
 	stalledAfter = 10_000
 	// rereadAfter is the time after which a record is read again, because compaction may have removed it.
 	rereadAfter = 5 * 60_000
-	// retryDeniedAfter keeps refusals rare in the brokers' logs.
+	// retryDeniedAfter is the pause after a broker has denied a fetch, in milliseconds. It is long because brokers log each
+	// denial.
 	retryDeniedAfter = 60_000
 )
 
@@ -38,7 +40,7 @@ type Chunk struct {
 	IsDenied bool  // the account may not read the topic
 }
 
-// reading is the progress of the reads for one offset of a group.
+// reading tracks the fetches that look for the first record at or after a group's offset, and for that record's timestamp.
 type reading struct {
 	offset  int64
 	next    int64 // the first record that waits; until it is found, the offset of the next read
@@ -51,10 +53,12 @@ type reading struct {
 	hasLostRecord bool // a read had found a record at one of the lost offsets
 }
 
-// restart forgets all reads of the offsets that the log still has.
+// restart discards the results of earlier fetches. The next fetch begins at the group's offset, or at the start of the log if
+// that is higher.
 func (r *reading) restart(start int64) { r.next, r.time, r.untimed = max(r.offset, start), 0, 0 }
 
-// deleteBefore notes that the broker has deleted the offsets before a new start of the log.
+// deleteBefore updates the reading after the start of the log has moved forward to start. It counts the deleted offsets at which
+// a record may have waited.
 func (r *reading) deleteBefore(start int64) {
 	switch {
 	case r.untimed > 0 && r.offset < start: // next is already behind the first record that waits
@@ -89,7 +93,8 @@ func (l *Line) readingIndex(offset int64) (i int, isFound bool) {
 	return from, from < len(l.readings) && l.readings[from].offset == offset
 }
 
-// chooseReadings adds the offsets of a query to the readings. It keeps a few others for other callers.
+// chooseReadings selects the offsets at which the Finder fetches records. It selects the highest offsets of the current query. It
+// also keeps a few offsets of recent queries, because other callers may ask for them again.
 func (l *Line) chooseReadings(moments []Moment) {
 	if len(moments) == 0 {
 		return
@@ -122,8 +127,8 @@ func (l *Line) chooseReadings(moments []Moment) {
 	l.readings = chosen
 }
 
-// nextRead returns the offset from which a search reads next, or -1. It chooses a low offset, because a read also
-// answers for the offsets after it.
+// nextRead returns the offset at which the search fetches next, or -1. It prefers a low offset, because one fetch also returns
+// the records for the offsets after it.
 func (s *search) nextRead() (offset int64, isStalled bool) {
 	offset = -1
 	if s.reads >= maxReads || s.now-s.deniedAt < retryDeniedAfter {
@@ -141,7 +146,8 @@ func (s *search) nextRead() (offset int64, isStalled bool) {
 	return offset, false
 }
 
-// learnChunk adds the result of a read that has ended at the time now.
+// learnChunk updates the search with the records that a fetch has returned. The argument now is the time at which the fetch
+// ended.
 func (s *search) learnChunk(asked Span, c Chunk, now int64) {
 	if c.IsDenied {
 		s.deniedAt = now
@@ -186,8 +192,8 @@ func timeOf(records []Record, now int64) int64 {
 }
 
 const (
-	// A Finder reads at most readBurst bytes at once, and then readRate bytes in a millisecond. Half of readBurst is the
-	// reserve for stalled offsets.
+	// A Finder may fetch a burst of up to readBurst bytes. After that, it may fetch readRate bytes per millisecond. Half of
+	// readBurst is reserved for offsets that have not changed for stalledAfter.
 	readBurst, readRate = 16 << 20, 1 << 10
 	// minReadCost is charged for a read with fewer bytes.
 	minReadCost = 1 << 10
@@ -213,7 +219,7 @@ func (b *budget) take(size int32, isStalled bool, now int64) bool {
 	return true
 }
 
-// correct replaces reserved bytes with those that were read.
+// correct updates the budget after a read. It refunds the reserved bytes, and charges the bytes that were actually read.
 func (b *budget) correct(reserved int32, read int) {
 	b.spent = max(b.spent+int64(max(read, minReadCost))-int64(reserved), 0)
 }

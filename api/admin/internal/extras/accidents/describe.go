@@ -55,8 +55,9 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 	return p, nil
 }
 
-// isHarmless reports whether a change of offsets concerns only records that no longer exist. That is so if their topics were
-// deleted, or if an undo or a cure has moved the offsets no further than the log start offsets.
+// isHarmless reports whether a change of offsets concerns only records that no longer exist. That is true of a partition whose
+// topic was deleted. It is also true if an undo or `kcoord groups cure` has moved the offset no further than the log start
+// offset.
 func isHarmless(ctx context.Context, e *history.Event, logs inspect.LogRanges) bool {
 	ranges, err := logs.SharedRanges(ctx, topicsOf(e))
 	return !slices.ContainsFunc(e.Changes, func(c history.Change) bool {

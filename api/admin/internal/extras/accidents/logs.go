@@ -13,7 +13,8 @@ type Brokers interface {
 	Ranges(ctx context.Context, topics []string) (lag.Ranges, error)
 }
 
-// brokerTimeout is the time for which one round may ask the brokers. Accidents must be reported while a broker hangs.
+// brokerTimeout limits how long one search for accidental changes of offsets waits for the brokers. It is short, because such
+// accidents must be reported even while a broker hangs.
 const brokerTimeout = 1500 * time.Millisecond
 
 // newLogCache returns a cache of the partitions' start and end offsets, for one round of the search for accidents.

@@ -42,8 +42,9 @@ func (t *Tracker) RememberStarts(logs lag.Ranges) {
 	}
 }
 
-// compareCommits finds the recent commits that have moved an offset past the start of its log, and stores those log starts. It
-// keeps a commit for the next round if the brokers have not answered.
+// compareCommits finds the recent commits that may have skipped deleted records, because they moved an offset past the log start
+// offset. It stores these log start offsets in the history. If the brokers do not answer for a commit, the next round checks it
+// again.
 //
 // REQUIRES: roundLock held.
 func (t *Tracker) compareCommits(ctx context.Context, m *term) {
@@ -61,7 +62,8 @@ func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 	m.commits = kept
 }
 
-// compareSome returns the commits that need another round.
+// compareSome does the work of compareCommits for one chunk of commits. It returns those that must be checked again in the next
+// round.
 func (t *Tracker) compareSome(ctx context.Context, m *term, commits []history.Written, cache *inspect.RangeCache) (left []history.Written) {
 	events, topics := make([]history.Event, len(commits)), map[string]bool{}
 	for i, w := range commits {
@@ -117,8 +119,8 @@ func (t *Tracker) passedStarts(e *history.Event, logs lag.Ranges) (passed []hist
 			s.Offset, s.WasSeenBefore = seen.offset, true
 		case !passes(log.Start):
 			continue
-		// An application may delete records after it has committed their offsets. Also, one event from a poll of the broker can
-		// cover many such commits.
+		// These cases do not prove that records were skipped. An application may delete records itself after it has committed
+		// their offsets. And one event from a poll of the broker can cover many rounds of committing and deleting.
 		case log.Start == c.After.Offset, e.Source == history.BrokerPoll && c.Committer <= history.SameCommitter:
 			continue
 		}

@@ -48,7 +48,7 @@ var errUnlisted = errors.New("kcoord has not read the recent resets yet")
 
 // Tracker follows the accidents of all groups. It is safe for concurrent use.
 type Tracker struct {
-	// Set Log, Node and Rules before the first use. Node returns the latest node, or nil. Only Run requires it.
+	// Set Log, Node and Rules before the first use. Node returns the latest coordinator node, or nil. Only Run requires Node.
 	Log   zerolog.Logger
 	Node  func() *coordinator.Node
 	Rules func() lag.Rules
@@ -63,7 +63,7 @@ type Tracker struct {
 	starts map[entity.TopicPartition]seenStart // they prove that records were deleted before a commit passed them
 }
 
-// term is the state for one node. A quorum's leader opens a new node in each term.
+// term is the tracker's state for one coordinator.Node. A quorum's leader opens a new Node in each of its terms.
 type term struct {
 	node *coordinator.Node
 
@@ -84,7 +84,8 @@ type group struct {
 	readAt   time.Time
 	// newSince is the time of the first event that this node has written since readAt, or zero.
 	newSince time.Time
-	// announced is the time of the latest mistake that was counted.
+	// announced is the time of the group's latest mistake that Tracker.Counter has counted. rewindLogged is when a rewind was
+	// last logged.
 	announced, rewindLogged time.Time
 }
 

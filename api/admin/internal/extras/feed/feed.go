@@ -31,11 +31,12 @@ type Query struct {
 	Since, Until time.Time      // zero: no limit
 	Pattern      *regexp.Regexp // nil: all groups
 	Limit        int
-	// Follows means that the caller repeats the query with a later Since, and accepts a list that is maxRest old.
+	// Follows means that the caller polls for new events by repeating the query with a later Since. Such a caller accepts a
+	// result that is up to maxRest old.
 	Follows bool
 }
 
-// continues reports whether the window of an earlier query can answer this one.
+// continues reports whether the cached events of an earlier query can be reused to answer q.
 func (q Query) continues(earlier Query) bool {
 	if q.pattern() != earlier.pattern() || !q.Until.Equal(earlier.Until) || q.Limit != earlier.Limit || q.Follows != earlier.Follows {
 		return false
@@ -80,7 +81,7 @@ type Feed struct {
 	kept []*keptWindow // the least recently used one first
 }
 
-// keptWindow is a window that waits for the next call.
+// keptWindow holds the cached events of a query between two calls.
 type keptWindow struct {
 	*window
 	latest Query // of the latest call

@@ -15,7 +15,8 @@ const (
 	// Similar events of more than maxGroups groups become one entry, if each follows the previous one within maxPause.
 	maxGroups = 10
 	maxPause  = time.Minute
-	// maxResetPause replaces maxPause for resets. It is shorter, so that two runs of a tool get two entries.
+	// maxResetPause replaces maxPause for offset resets. It is shorter, so that the feed shows two separate entries if someone
+	// starts a reset tool twice.
 	maxResetPause = 10 * time.Second
 )
 
@@ -101,7 +102,7 @@ func encode(e history.Event) []byte {
 	return history.AppendEvent(nil, e)
 }
 
-// series are the runs of one entry, oldest first.
+// series holds the runs of similar events that the feed shows as one entry, oldest first.
 type series []*run
 
 func (s series) latest() *run { return s[len(s)-1] }
@@ -144,7 +145,8 @@ func fold(runs []*run, limit int) (entries []Entry, total int) {
 			all = slices.AppendSeq(all, slices.Chunk(s, 1))
 		}
 	}
-	// A group that keeps repeating an event must not hide among those that had it once.
+	// Runs are merged only within one class. So a group that keeps repeating an event does not share an entry with the groups
+	// that had this event only a few times.
 	type class struct {
 		signature  unique.Handle[signature]
 		isRepeated bool

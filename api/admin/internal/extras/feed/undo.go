@@ -11,15 +11,15 @@ import (
 
 var undoneKinds = []history.Kind{history.Reset, history.Rewind, history.OffsetsDeleted, history.GroupDeleted}
 
-// canUndo reports whether an undo of many groups can reverse the events of a series. It cannot if the groups keep repeating the
-// event, because then there is no single change to reverse.
+// canUndo reports whether one kcoord offsets undo command can reverse the events of a series in all its groups. That is
+// impossible if the groups keep repeating the event, because then there is no single change to reverse.
 func (s series) canUndo(latest *history.Event) bool {
 	return latest.Standing == history.Fact && slices.Contains(undoneKinds, latest.Kind) && latest.Origin().IsReversibleForMany() &&
 		!latest.Sender().IsMember() && s.latest().count <= maxRepeats
 }
 
-// UndoCommand returns the command that reverses an entry of many groups, or "". The argument pattern is the group pattern of the
-// query that listed the entry.
+// UndoCommand returns the command that undoes the entry's change in all affected groups, or "" if the change cannot be undone.
+// The argument pattern is the group pattern of the query that listed the entry.
 func (e *Entry) UndoCommand(pattern string) string {
 	if !e.canUndo {
 		return ""

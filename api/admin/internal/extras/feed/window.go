@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// A call reads batches of groups for readTime. Several readers run at once, because each waits for the sync of its shard.
+	// Each call reads the histories of queued groups in batches, until readTime has passed. Several readers run at once, because
+	// each read waits for a disk sync of the group's shard.
 	readTime  = 2 * time.Second
 	batchSize = 64
 	readers   = 8
-	// Ordinary commits and retention can change how an event is judged, and they write no new event. So each call reads some
-	// groups again: up to maxRechecks groups that have a commit event or a warning, and up to maxRechecks others that were last
-	// read more than recheckAge ago.
+	// A cached verdict on an event can become outdated through ordinary commits or retention, and neither writes an event that
+	// would show this. So each call reads some groups again. It picks up to maxRechecks groups that have a commit event or a
+	// warning, and up to maxRechecks others that were last read more than recheckAge ago.
 	maxRechecks = 32
 	recheckAge  = time.Minute
 	// A caller that sets Query.Follows gets a cached list. The list is reused for restFactor times as long as it took to compute,

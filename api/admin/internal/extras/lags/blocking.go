@@ -86,7 +86,8 @@ func (p *Partition) next() int64 {
 	return p.Log.Start
 }
 
-// block notes that a transaction blocks a partition. Details.Blocking has each transaction only once.
+// block records that a transaction blocks the group in partition p. If d.Blocking already lists the transaction, block adds the
+// partition to that entry.
 func (d *Details) block(p entity.TopicPartition, by Blocking) {
 	for _, b := range d.Blocking {
 		if b.ProducerID == by.ProducerID && b.TransactionalID == by.TransactionalID {
@@ -98,9 +99,9 @@ func (d *Details) block(p entity.TopicPartition, by Blocking) {
 	d.Blocking = append(d.Blocking, &by)
 }
 
-// blockersAt returns the open transactions at the offsets of the groups that are late. After an error, some transactions are
-// missing or lack their transactional id. A blocked group is still reported as stuck in that case, because its offset does not
-// move.
+// blockersAt returns the open transactions that block lagging groups at their committed offsets. After an error, some
+// transactions are missing from the result, or lack their transactional id. A blocked group is still reported as stuck in that
+// case, because its offset does not move.
 func (f blockerFinder) blockersAt(ctx context.Context, snapshot *lag.Snapshot) map[lag.Position]*diagnosis.Blocker {
 	stable, _ := f.brokers.StableOffsets(ctx, snapshot.LateEnds)
 	if len(stable) == 0 {

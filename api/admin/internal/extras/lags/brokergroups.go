@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// A list of the broker's groups is reused for minReuse, or for reuseFactor times as long as it took. The broker also
-	// lists the mirror's copies of kcoord's groups, which can be many.
+	// A list of the broker's groups is reused for at least minReuse, and for reuseFactor times as long as it took to get. Listing
+	// can be slow, because the broker also lists the copies of kcoord's groups, which can be many.
 	minReuse    = 2 * time.Second
 	reuseFactor = 20
 	// maxStale is how long an expired list of groups is still used while the next list is not ready.
 	maxStale = time.Minute
 )
 
-// brokerGroups shares the list of the broker's groups between calls.
+// brokerGroups caches the list of the broker's groups, so that several calls can use it.
 type brokerGroups struct {
 	mu         sync.Mutex
 	latest     *BrokerList   // never changes

@@ -104,11 +104,13 @@ func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition
 	return PartitionsOf(g), g.BrokerFailure()
 }
 
-// unsubscribed stands for the offset in a topic that the group has left. It is beyond every record, so it gives no lag.
+// unsubscribed replaces a group's offset in a topic to which the group no longer subscribes. The value is higher than any real
+// offset, so the lag is 0.
 const unsubscribed = math.MaxInt64
 
-// clearUnsubscribed removes the lag in the topics that the group has left. The history does not say when the group left them. So
-// a partition keeps its lag up to the point at which its offset equals the current committed offset.
+// clearUnsubscribed removes the lag in the topics to which the group no longer subscribes. The history does not say when the
+// group unsubscribed. So a partition's lag is removed from the first point at which its offset equals the current committed
+// offset. Earlier points keep their lag.
 func clearUnsubscribed(points []point, current []Partition) {
 	left := map[timeline.Partition]int64{}
 	for _, o := range current {

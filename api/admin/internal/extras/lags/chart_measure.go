@@ -110,7 +110,8 @@ func (c *chart) findEndsAndAges(ctx context.Context, finder *timeline.Finder) (h
 	return ctx.Err() != nil
 }
 
-// findPartitions compares all points with the stored samples. It has only one topic's samples in memory at a time.
+// findPartitions fills c.partitions. For each partition and each point of the chart, it computes what the stored samples of the
+// log say about the lag. It has only one topic's samples in memory at a time.
 func (c *chart) findPartitions(ctx context.Context, past logHistory, logs lag.Ranges) (failure error) {
 	spacing := func(at int64) int64 {
 		return past.SampleSpacing(time.Duration(c.now-at) * time.Millisecond).Milliseconds()
@@ -166,9 +167,9 @@ func (c *chart) askForEnds() {
 	}
 }
 
-// isSettled reports whether the stored samples suffice for the end offset at a point, so that the brokers need not be asked. They
-// suffice if the samples before and after the point agree, if the group's offset had reached the higher sample, or if the brokers
-// have deleted the records up to it.
+// isSettled reports whether the stored samples suffice for the end offset at a point of the chart, so that the brokers need not
+// be asked. The samples before and after the point give a lower and an upper bound for the end offset. They suffice if the bounds
+// are equal, if the group's offset had reached the upper bound, or if the brokers have deleted all records below the upper bound.
 func (q *chartPartition) isSettled(point int, offset int64) bool {
 	s := q.stored[point]
 	return s.isKnown && s.high <= max(s.low, offset, q.Log.Start)
@@ -211,7 +212,8 @@ func (c *chart) offsetIn(q *chartPartition, point int) (offset int64, isCurrent 
 	return o.offset, has && q.hasRange && !q.stored[point].isFormer && !restore.IsOtherTopic(o.topicID, q.Log.TopicID)
 }
 
-// endAt returns the end that the current log had at a point. If the offset had no lag then, the end may be inexact.
+// endAt returns the end offset that the partition's current log had at a point of the chart. The argument offset is the group's
+// offset at that point. If the group had no lag there, the result may be inexact.
 func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, unknown string) {
 	at, s := c.points[point].at, q.stored[point]
 	switch {

@@ -29,8 +29,8 @@ func (d *Details) Lost() (records int64) {
 	return records
 }
 
-// Describe returns the details of each group. The caller must have read the groups' offsets. All groups share the requests to the
-// brokers.
+// Describe returns the lag details of each group. The groups must already contain their offsets. Describe combines the requests
+// to the brokers for all groups.
 func (s *Service) Describe(ctx context.Context, groups []*inspect.Group) []Details {
 	return s.describe(ctx, groups, s.Inspector)
 }

@@ -87,7 +87,8 @@ func (j Judge) VerdictOf(l *inspect.Listed, d *Details) Verdict {
 	return v
 }
 
-// RefusalsOf judges a group that does not exist. It considers only refused commits, because the other findings belong to the history.
+// RefusalsOf returns the verdict for a group that does not exist. It considers only refused commits, because the other findings
+// about such a group belong to the history.
 func (j Judge) RefusalsOf(id string) Verdict {
 	v := Verdict{facts: diagnosis.Facts{Group: id}, at: time.Now()}
 	if j.Snapshot != nil {
@@ -97,7 +98,8 @@ func (j Judge) RefusalsOf(id string) Verdict {
 	return v
 }
 
-// whyMissing says why the snapshot lacks a group. It is empty if there is nothing to judge.
+// whyMissing says why the snapshot lacks a group. It returns "" if the group has neither members nor offsets left, so that there
+// is nothing to judge.
 func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
 	case l.MovingTo != "":

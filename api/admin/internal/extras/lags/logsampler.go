@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	// A round lasts at least minLogInterval, and pausePerLog for each partition. That limits the work of the brokers.
+	// A round of sampling lasts at least minLogInterval, and at least pausePerLog times the number of partitions. That limits the
+	// load on the brokers.
 	minLogInterval = time.Second
 	pausePerLog    = time.Millisecond
-	// maxLogInterval is the time between two rounds if samples are stored less often than this. The rounds are still needed,
-	// because a loss of records is certain only if kcoord saw the log's start offset beforehand.
+	// maxLogInterval is the time between two requests for the partitions' offset ranges if samples are stored less often than
+	// this. The extra requests are needed to detect lost records. kcoord can be certain of a loss only if it saw the log's start
+	// offset beforehand.
 	maxLogInterval = time.Minute
-	// After a slow scan of all groups, the next one waits for scanRest times as long as it took.
+	// After a slow scan of all groups, the sampler waits scanRest times as long as the scan took before it scans again.
 	scanRest = 200
-	// maxIdleTopics is the number of unchanged topics that get a sample in one round. They take turns.
+	// maxIdleTopics is how many topics with unchanged offsets get a sample in one round. Each round continues with the next ones.
 	maxIdleTopics = 100
 	// The samples of topicsPerStep topics are written together. The sampler pauses for topicsPause between two such writes.
 	topicsPerStep = 100

@@ -33,7 +33,7 @@ type Partition struct {
 	IsReadDenied bool // markers count as lag
 
 	// unread counts the records after the offset that still exist, and lost counts those that were deleted. Unlike Lag, both are
-	// also set for a topic that the group has left.
+	// set even if the group no longer subscribes to the topic.
 	unread, lost int64
 }
 
@@ -41,7 +41,7 @@ type Partition struct {
 // group has left.
 func (p *Partition) Lost() int64 { return p.lost - p.UnassignedLost() }
 
-// UnassignedLost is like Lost, but counts only in a topic that the group has left.
+// UnassignedLost is like Lost, but for a topic to which the group no longer subscribes. It is 0 for other topics.
 func (p *Partition) UnassignedLost() int64 {
 	if !p.IsUnsubscribed {
 		return 0
@@ -135,13 +135,14 @@ func withRecords(logs lag.Ranges, topics map[string]bool) (all []entity.TopicPar
 	return all
 }
 
-// Measure sets the log and the lag in the partitions of some groups. It returns the ranges of all partitions of their
-// topics, and the reason if some are unknown.
+// Measure fills in the offset range and the lag of each partition of some groups. It returns the offset ranges of all partitions
+// of the groups' topics. If some ranges are unknown, the error says why.
 func (l *Logs) Measure(ctx context.Context, groups ...[]Partition) (lag.Ranges, error) {
 	return l.measureWith(ctx, map[string]bool{}, groups)
 }
 
-// measureWith is like Measure, but also returns the ranges of some further topics. It adds the groups' topics to that set.
+// measureWith is like Measure, but also returns the offset ranges of the topics in the argument topics. It adds the groups' own
+// topics to that map.
 func (l *Logs) measureWith(ctx context.Context, topics map[string]bool, groups [][]Partition) (lag.Ranges, error) {
 	for p := range eachPartition(groups) {
 		topics[p.Topic] = true

@@ -16,13 +16,14 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// The past of a group is the part of its facts that comes from its history: see lag.Past.
+// These constants limit how much of the groups' histories a computation of the lag reads. The facts from a group's history are
+// called its past: see lag.Past.
 const (
 	// maxPasts limits how many groups' histories one computation of the lag reads. The other groups keep their previous result.
 	maxPasts = 200
 	// pastReaders is the number of concurrent reads of the history. Each read waits for the sync of its shard.
 	pastReaders = 8
-	// maxPastEvents limits the rebalances and the samples of one read.
+	// maxPastEvents limits how many rebalances and samples one read of a group's history returns.
 	maxPastEvents = 200
 )
 
@@ -170,8 +171,8 @@ func membersSince(rebalances []history.Event, now time.Time) (since time.Time) {
 	return since
 }
 
-// findStanding returns a late partition whose offset has not moved for diagnosis.Late, and its progress. It prefers the
-// slowest partition. If all offsets move, the result is the slowest partition.
+// findStanding looks for a lagging partition whose committed offset has not moved for the duration diagnosis.Late. It returns
+// that partition and its progress. It checks the slowest partition first, and also returns that one if all offsets are moving.
 func findStanding(samples []history.Event, slowest diagnosis.Partition, late iter.Seq[diagnosis.Partition], now time.Time) (diagnosis.Partition, diagnosis.Progress) {
 	isOld := func(t time.Time) bool { return !t.IsZero() && now.Sub(t) >= diagnosis.Late }
 	progress := progressOf(samples, &slowest, now)

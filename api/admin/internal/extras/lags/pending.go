@@ -20,8 +20,8 @@ import (
 
 // A consumer asks for stable offsets when it gets its partitions. It reads nothing while a transaction has a pending offset for one of them.
 
-// maxPolledPending limits how many groups one computation of the lag asks the broker about pending offsets. A group needs such a
-// request if the watcher polls it, because polls do not show transactions.
+// maxPolledPending limits for how many groups kcoord asks the broker about pending offsets each time it computes the lag. It must
+// ask if the watcher polls a group instead of reading the log, because polls do not show transactions.
 const maxPolledPending = 50
 
 // silentGroup is a group with members that commits nothing in some partition. A pending offset may be the cause.
@@ -79,9 +79,9 @@ func (s nodeSource) pendingBlockers(ctx context.Context, groups []silentGroup) m
 	return blockers
 }
 
-// blocks reports whether a transaction with a pending offset explains why a group commits nothing. It does if its pending offset
-// is for the stalled partition, or if it has been open for diagnosis.Late. So the short transactions in which other members
-// commit their offsets do not count.
+// blocks reports whether a transaction with a pending offset explains why a group commits nothing. The transaction must either
+// have a pending offset for the stalled partition, or have been open for diagnosis.Late. This rules out the short transactions in
+// which other members commit their offsets.
 func blocks(b *diagnosis.Blocker, hasStandingPartition bool) bool {
 	isLong := !b.Started.IsZero() && time.Since(b.Started) >= diagnosis.Late
 	return hasStandingPartition || isLong
@@ -145,8 +145,9 @@ func (f blockerFinder) producersOfOffsets(ctx context.Context, b cluster.Brokers
 	return producers
 }
 
-// soleProducer returns the producer of the only long transaction in a partition of __consumer_offsets, or -1. The broker does not say which
-// groups a transaction has.
+// soleProducer returns the producer id of the long-running transaction that includes a partition of __consumer_offsets. It
+// returns -1 unless there is exactly one. It goes by the partition, because the broker does not report the groups of a
+// transaction.
 func soleProducer(open kadm.DescribedTransactions, partition int32) int64 {
 	var found []int64
 	for _, t := range open {

@@ -105,8 +105,8 @@ func isAboutConsumers(e history.Event) bool {
 	return e.Kind == history.Rebalanced || e.Kind == history.Committed
 }
 
-// addFirstStep adds two points for a commit: one just before it, and one at its time. It does so only if no offset has moved
-// between the previous event and the commit. The history can store a tool's reset as such a commit.
+// addFirstStep draws a commit as a sudden step, with one point just before the commit and one at its time. It does so only if no
+// offset has moved between the previous event and the commit. Such a commit may in fact be a tool's reset.
 func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 	before, after := apply(nil, e)
 	if len(before) == 0 || !maps.EqualFunc(before, p.current.offsets, isSameOffset) {

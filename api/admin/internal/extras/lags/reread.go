@@ -58,8 +58,9 @@ type OffsetReader interface {
 	AddOffsets(context.Context, *inspect.Group) error
 }
 
-// ConfirmLosses reads a group's offsets again if Measure has found some below the log start offset. The group's offsets were read
-// before the log start, so the group may have committed in between. After an error, no records count as lost.
+// ConfirmLosses checks whether records were really deleted before a group read them. If Measure has found committed offsets below
+// the log start offset, ConfirmLosses reads the group's offsets again. The first read came before the read of the log start, so
+// the group may have committed in between. After an error, no records count as lost.
 func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.Group, partitions []Partition) error {
 	if !slices.ContainsFunc(partitions, func(p Partition) bool { return p.isBelowStart() }) {
 		return nil

@@ -28,8 +28,8 @@ const sharePatience = time.Second
 
 var errSharesPending = errors.New("the brokers have not listed their share groups yet")
 
-// refresh updates the list of share groups. It accepts an old list only if that is empty, because the list also holds each
-// group's lag, which would be stale.
+// refresh updates the list of share groups. It reuses a cached list only if that list is empty. Otherwise it asks the brokers
+// again, because the list also holds each group's lag, which would be stale.
 func (s *shareGroups) refresh(ctx context.Context, b cluster.Brokers) {
 	list := func() *BrokerList { return s.list(b) }
 	patient, cancel := context.WithTimeout(context.WithoutCancel(ctx), sharePatience)

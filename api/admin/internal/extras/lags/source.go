@@ -29,12 +29,14 @@ type nodeSource struct {
 const (
 	rangesTimeout = 3600 * time.Millisecond
 	agesTimeout   = 800 * time.Millisecond // the searches continue in the background
-	// Each other step gets the rest of computeTimeout, within these limits.
+	// Every other step of a computation may use the time that is left of computeTimeout, but at least minStepTimeout and at most
+	// maxStepTimeout.
 	minStepTimeout, maxStepTimeout = 100 * time.Millisecond, 2 * time.Second
 	computeTimeout                 = 4800 * time.Millisecond
 )
 
-// stepContext limits a step of a computation that has begun at some time.
+// stepContext returns a context with the timeout for one step of a computation. The argument began is the start of the whole
+// computation.
 func stepContext(began time.Time) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.Background(), min(max(computeTimeout-time.Since(began), minStepTimeout), maxStepTimeout))
 }
@@ -53,7 +55,8 @@ func (s nodeSource) Lines(queries []timeline.Query) []*timeline.Line {
 	return s.logs.AllAges.Find(ctx, queries)
 }
 
-// Prepare waits briefly for the broker's latest commits, and for its share groups. Scan reports a watcher that is further behind.
+// Prepare waits briefly until the watcher has read the broker's latest commits, and until the broker has listed its share groups.
+// If the watcher is still behind after that, Scan returns an error.
 func (s nodeSource) Prepare() {
 	if inspect.IsWatching(s.node) {
 		ctx, cancel := context.WithTimeout(context.Background(), inspect.SyncPatience)
@@ -65,8 +68,8 @@ func (s nodeSource) Prepare() {
 	}
 }
 
-// Scan visits the groups of one shard, first kcoord's and then the broker's. The broker's groups come last, because their offsets
-// are complete if a group changes its owner during the scan.
+// Scan visits the groups of one shard: first kcoord's groups, and then the broker's. The order matters if a group changes its
+// owner during the scan. The broker then has the group's complete offsets, so its version must come last.
 func (s nodeSource) Scan(shard int, visit func(lag.Scanned)) error {
 	var unreadable, panicked, watchErr error
 	err := s.node.ScanGroups(shard, func(g group.Scanned) {

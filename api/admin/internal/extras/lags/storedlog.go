@@ -40,8 +40,8 @@ func (l *storedLog) lastEnd() int64 { return l.ends[len(l.ends)-1] }
 
 // storedLag describes a partition at one point of a chart, as far as the stored samples show it.
 type storedLag struct {
-	// isFormer means that the topic may have been created again or truncated since that point. Then the brokers cannot tell the
-	// end offset that it had.
+	// isFormer means that the topic may have been created again or truncated since this point of the chart. The brokers then
+	// cannot tell which end offset the partition had at that point.
 	isFormer bool
 	// isKnown means that the other fields are valid.
 	isKnown   bool
@@ -52,13 +52,14 @@ type storedLag struct {
 	hasAge    bool
 }
 
-// total returns the lag of an offset for an end between low and high.
+// total returns the lag of an offset if the partition's end offset is end, which must be between s.low and s.high.
 func (s storedLag) total(offset, end int64) lag.Total {
 	records := end - max(offset, s.start)
 	return lag.Measured(records, s.age, s.hasAge && records > 1) // a single offset may be a marker, which waits forever
 }
 
-// lagAt compares a position with the samples around a time. The function spacing returns their usual distance.
+// lagAt returns the lag of a position at a time, from the stored samples around that time. The function spacing returns the usual
+// interval between samples.
 func (all storedLogs) lagAt(at int64, o position, spacing func(at int64) int64) (s storedLag) {
 	for _, l := range all {
 		if l.times[0] <= at && at <= l.times[len(l.times)-1] && !restore.IsOtherTopic(o.topicID, l.topicID) {
@@ -71,7 +72,7 @@ func (all storedLogs) lagAt(at int64, o position, spacing func(at int64) int64) 
 	return s
 }
 
-// lagAt compares an offset with the samples around a time.
+// lagAt returns the lag of an offset at a time, from the stored samples around that time.
 //
 // REQUIRES: the time is neither before the first sample nor after the last one.
 func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) storedLag {

@@ -30,7 +30,7 @@ const (
 	steps = 5
 )
 
-// Query selects the page of a survey. Empty filters select all groups.
+// Query selects which groups of a survey are returned as rows, and in which order. Empty filters select all groups.
 type Query struct {
 	Sort          string
 	FindingsFirst bool
@@ -65,14 +65,15 @@ type Totals struct {
 	Members, Lag                                                    int64
 }
 
-// Survey is an overview of all groups. It keeps only a few rows, which its Judge can explain.
+// Survey is an overview of all groups. It has totals for all of them, but keeps rows for only a few. The embedded Judge can
+// explain these rows.
 type Survey struct {
 	Judge
 	AtBroker *BrokerList // nil if the list is not ready yet
 	Totals   Totals
 
 	Matches, Attention, Stalled, Growing, Rebalancing, Unmirrored, Lost, Unknown Top
-	// Readers maps a topic to the groups that have members and unread records in it.
+	// Readers maps a topic to the groups that have unread records in it. It omits groups without members.
 	Readers         map[string]*Top
 	SharedAccidents []SharedAccident // the latest first
 
@@ -92,7 +93,8 @@ func (v *Survey) Page() []*Row {
 // TopicTotals returns the topics in which the matching groups have the most lag.
 func (v *Survey) TopicTotals() []*TopicTotal { return v.topicTotals.highest() }
 
-// Survey visits each group once. Its state and members are current, and its lag is from a snapshot.
+// Survey builds an overview of all groups, and visits each group once. The states and members of the groups are current, and
+// their lag comes from a snapshot.
 func (s *Service) Survey(ctx context.Context, q Query) (*Survey, error) {
 	if err := q.check(); err != nil {
 		return nil, err
@@ -195,7 +197,8 @@ func (v *Survey) addShard(groups []group.Listed, counted []string) {
 	}
 }
 
-// addAbsent adds the findings of groups that do not exist. The broker can still list such a group.
+// addAbsent adds the findings of groups that no longer exist. It skips the groups in counted, because the broker may still list
+// such a group, and the survey has then added it already.
 func (v *Survey) addAbsent(counted []string) {
 	if v.Snapshot == nil {
 		return

@@ -48,7 +48,7 @@ var (
 	orders    = map[string]func(a, b *Row) int{"": byName, "name": byName, "seconds": byAge, "lag": byRank(func(r *Row) int64 { return -r.records })}
 )
 
-// Top counts rows, and keeps the first few of them in an order.
+// Top counts all rows that it is given, and keeps only the few that come first in its sort order.
 type Top struct {
 	size  int // above 0
 	order func(a, b *Row) int

@@ -81,7 +81,8 @@ func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(
 	return s.again.visit(s.ctx, s.groups, suspects, visit)
 }
 
-// visit reads the suspects among the given groups again, and calls visit for each one that it could read.
+// visit asks the broker again for each group that is in both among and suspects. It calls the function visit for each group that
+// it could read.
 func (read readAgain) visit(ctx context.Context, among []*inspect.Group, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	isSuspect := make(map[string]bool, len(suspects))
 	for _, g := range suspects {

@@ -21,7 +21,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// submitAtBroker is submit for a plan with IsAtBroker. It returns false if kcoord owns the group.
+// submitAtBroker does the work of submit for a plan whose field IsAtBroker is set. It returns false if the group turns out to
+// belong to kcoord.
 func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroker bool, _ error) {
 	b := pl.Inspector.Brokers()
 	if b == nil || pl.Inspector.Node().HasGroup(s.Group) {
@@ -34,8 +35,8 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 		} else if before.Owner != ownership.Broker {
 			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
 		}
-		// Let the watcher catch up first. Otherwise the history could mistake an earlier commit of the same offsets for this one,
-		// or record wrong previous offsets.
+		// Let the watcher read the group's earlier commits first. Otherwise the history could attribute an earlier commit of the
+		// same offsets to this plan, or record wrong previous offsets.
 		_ = pl.verify(ctx, s.Group, inspect.ListPatience)
 	}
 	s.atBroker = inspect.GroupAtBroker(ctx, b, s.Group)
@@ -132,8 +133,9 @@ func (pl *Planner) writeAtBroker(ctx context.Context, b cluster.Brokers, r group
 	return nil
 }
 
-// repeatAfterTimeout repeats a write until the brokers have noticed a dead replica. Kafka 3 keeps a commit that has timed out in
-// its log, and serves it only after the next election. Each attempt takes offsets.commit.timeout.ms, by default five seconds.
+// repeatAfterTimeout repeats a write that times out, so that the brokers have time to notice a dead replica. Giving up would be
+// misleading: Kafka 3 keeps the timed-out commit in its log, and starts to serve it after the next election. Each attempt takes
+// offsets.commit.timeout.ms, by default five seconds.
 func repeatAfterTimeout(write func() error) error {
 	const attempts = 4
 	err := write()
@@ -143,7 +145,8 @@ func repeatAfterTimeout(write func() error) error {
 	return err
 }
 
-// readBack returns nil only if the broker shows all changes. The argument failure is the result of the writes.
+// readBack reads the group's offsets from the broker after a plan was written. It returns nil only if they include all changes of
+// the plan. The argument failure is the error of the writes, or nil.
 func readBack(ctx context.Context, b cluster.Brokers, s *submission, failure error) error {
 	offsets, err := inspect.OffsetsAtBroker(ctx, b, s.Group)
 	if err != nil {

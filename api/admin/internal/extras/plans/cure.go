@@ -23,11 +23,12 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Choice says what `kcoord groups cure` does with a committed offset that has passed the records of a refused commit.
+// Choice says what `kcoord groups cure` does with a committed offset that has moved past the records of a refused commit: move it
+// back, or keep it.
 type Choice string
 
-// The choices. Without a choice, the plan moves the offsets back as for GoBack. But it cannot be applied if a commit may have
-// passed the refused records.
+// The values of Choice. If the operator makes no choice, the plan moves the offsets back, as with GoBack. But such a plan cannot
+// be applied if an offset may have moved past the records of a refused commit.
 const (
 	GoBack Choice = "go-back"
 	Keep   Choice = "keep"
@@ -52,8 +53,9 @@ type CurePlan struct {
 	TransactionalIDs, Warnings, NextSteps []string
 }
 
-// PlanCure plans to end the refusals of a group's commits. It fails if the group has members that may have fetched their offsets.
-// The exception is the choice Keep when no offset has to change: that plan has no changes, so the members can go on committing.
+// PlanCure plans the offset changes after which kcoord stops refusing a group's commits. It fails if the group has members that
+// may have fetched their offsets. There is one exception: the choice is Keep, and no offset has to change. That plan has no
+// changes, so the members can go on committing.
 func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
 		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
@@ -166,8 +168,8 @@ func checkNoReaders(refused *membercheck.Record, g *inspect.Group) error {
 	return nil
 }
 
-// findInputs returns the ids of the topics that the application is known to read, and a copy of the record refused. Both results
-// leave out deleted topics.
+// findInputs returns the ids of the topics that the application is known to read. It also returns a copy of the argument refused.
+// Both results leave out deleted topics.
 func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, map[string][16]byte, error) {
 	known := slices.AppendSeq(slices.Clone(refused.Inputs), maps.Keys(refused.Topics))
 	for _, o := range g.Offsets {

@@ -23,7 +23,8 @@ const (
 
 type describedTxn = kmsg.DescribeTransactionsResponseTransactionState
 
-// refusedProducers returns kcoord's transactional ids whose current producer was refused.
+// refusedProducers returns the transactional ids whose current producer has sent a commit that kcoord refused. It considers only
+// the ids that kcoord coordinates.
 func (pl *Planner) refusedProducers(ctx context.Context, refused *membercheck.Record) (found []*describedTxn, _ error) {
 	list := txn.List{LongerThan: -1}
 	for _, p := range refused.Producers {

@@ -53,8 +53,8 @@ func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []
 	return reportOmissions(req, slices.DeleteFunc(ids, isKnown), report)
 }
 
-// omittedByUndo returns the selected groups that an undo leaves out although they may need it. It also returns the warnings that
-// choiceWarnings and knownGroups do not give.
+// omittedByUndo returns the selected groups that get no plan in an undo, although the accident may have changed them. It also
+// returns warnings, in addition to those from choiceWarnings and knownGroups.
 func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyHistories, c restore.Choice, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
 	since := req.since()
 	if since.IsZero() {
@@ -84,9 +84,9 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 	return ids, append(warnings, more...), err
 }
 
-// omittedAsDenied handles the removed offsets of topics that kcoord's account may not describe, which the plan lacks. It returns
-// the groups that may have lost such offsets as part of a chosen batch. The warning also names the topics of later removals,
-// because the operator may mean to undo those instead.
+// omittedAsDenied reports a gap in the plan: the plan cannot restore the removed offsets of topics that kcoord's account may not
+// describe. It returns the groups that may have lost such offsets in one of the chosen batches, and a warning that names the
+// topics. The warning includes the topics of later removals, because the operator may mean to undo those instead.
 func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings []string) {
 	var topics []string
 	for _, d := range h.denied {

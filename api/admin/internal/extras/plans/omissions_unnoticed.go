@@ -18,9 +18,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// unnoticedGroups returns the groups that another tool may have reset without an event in the history. That can happen if the
-// tool moves a group without members forward by a short step: Kafka's log does not say who committed, and a tool can share its
-// client id with a consumer. A group whose latest commit is older than the reset is not returned.
+// unnoticedGroups returns the groups that another tool may have reset although their history shows no event for it.
+//
+// That can happen if the tool advances the offsets of a group without members by only a few records. The commit then looks like a
+// consumer's: Kafka's log does not say who committed, and a tool can have the same client id as a consumer. A group whose latest
+// commit is older than the reset is not returned.
 func (pl *Planner) unnoticedGroups(ctx context.Context, req *RestoreMany, batches []*restore.Batch, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
 	resets := slices.DeleteFunc(slices.Clone(batches), func(b *restore.Batch) bool { return b.IsExact() || !b.Changes[0].IsCommit })
 	if len(resets) == 0 {
@@ -82,7 +84,8 @@ type groupWithoutMembers struct {
 	committed, emptied time.Time
 }
 
-// groupsWithoutMembers returns the wanted groups of both owners that have an offset for one of the partitions.
+// groupsWithoutMembers returns the groups that have no members, have an offset for one of the partitions, and pass isWanted. It
+// searches both kcoord's groups and the broker's.
 func groupsWithoutMembers(n *coordinator.Node, partitions inspect.Selection, isWanted func(id string) bool) (found []groupWithoutMembers, _ error) {
 	isSelected := func(o entity.Offset) bool { return partitions.Has(o.Topic, o.Partition) }
 	visitOwn := func(g group.Scanned) {

@@ -47,8 +47,9 @@ func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time
 	return nil
 }
 
-// catchUp waits for the watcher, and reports whether it has seen a group's latest commit. If the watcher has a problem, catchUp
-// waits only for a group that was active. Otherwise each of many plans would wait in vain.
+// catchUp waits for the watcher, and reports whether the watcher has seen a group's latest commit. If the watcher has a problem,
+// catchUp waits only if the group has committed recently. Otherwise a command that plans many groups would wait in vain for each
+// one.
 func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time.Time) bool {
 	isInVain := n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late
 	return !isInVain && inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) == nil
@@ -63,13 +64,14 @@ const (
 	outsider                     // a consumer that is no member
 )
 
-// judgeLatestCommit tells who made the commit at the time committed, in a group without members. A commit without an event comes
-// from a consumer, or from a plan that committed the current offsets again. This node remembers such plans only from the time
-// knownSince on.
+// judgeLatestCommit tells who made the latest commit of a group without members. committed is the time of that commit. If the
+// history has no event for the commit, it came either from a consumer, or from a plan that committed the current offsets again.
+// Before the time knownSince, this node cannot tell these two apart, because it remembers no earlier plans.
 func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {
-		// The changes have the broker's own time, which may be ahead of the event's.
+		// Check the commit times in the changes too. They come from the broker's clock, and may be later than the time of the
+		// event.
 		return !e.At.Before(committed) || slices.ContainsFunc(e.Changes, func(c history.Change) bool { return !c.After.Committed.Before(committed) })
 	}
 	found := outsider
@@ -77,8 +79,8 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 		found = outsiderOrTool
 	}
 	for _, e := range restore.Judge(events, current, func([]string) map[entity.TopicPartition]history.Position { return nil }) {
-		// A consumer's first commit looks like a reset. The broker's log has no client ids, so for its events
-		// only e.Doubt shows whether the kind is a guess.
+		// A consumer's first commit looks like a reset, so the event's kind may be a guess. The client id shows whether a tool
+		// has sent the commit. But events from the broker's log have no client id, so for them e.Doubt decides.
 		isGuess := e.IsCommit && !e.Sender().HasToolID() && (e.Source == history.Coordinated || e.Doubt != history.Certain)
 		switch {
 		case !isSince(e), e.Kind == history.Rewind, e.Kind == history.Jump:
@@ -91,8 +93,9 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 	return found
 }
 
-// noteCommit remembers when a plan committed its offsets. If the plan only commits the current offsets again, the history gets no
-// event, and the commit would look like a consumer's. For other plans, the remembered time saves a read of the history.
+// noteCommit remembers when a plan committed its offsets, so that the commit is not mistaken for a consumer's. The group's
+// history cannot always show that, because it gets no event if a plan only commits the current offsets again. For other plans,
+// the remembered time saves a read of the history.
 func (pl *Planner) noteCommit(s submission) {
 	n, at := pl.Inspector.Node(), s.At
 	switch {
@@ -108,8 +111,8 @@ func (pl *Planner) noteCommit(s submission) {
 	time.AfterFunc(diagnosis.Late, func() { pl.commits.CompareAndDelete(id, at) })
 }
 
-// latestCommit returns the time of a group's latest commit. For a watched group, that is the broker's timestamp. For other
-// groups, it is the argument own.
+// latestCommit returns the time of a group's latest commit. If the broker coordinates the group and kcoord watches it, the result
+// is the broker's timestamp. Otherwise latestCommit returns its argument own.
 func latestCommit(n *coordinator.Node, id string, own time.Time) time.Time {
 	if found, isWatched := n.Watcher().Find(id); isWatched && !n.HasGroup(id) {
 		return found.Committed

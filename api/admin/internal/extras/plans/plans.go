@@ -62,7 +62,8 @@ type Change struct {
 	Metadata, Note string
 }
 
-// keeps reports whether a change leaves the offset, the leader epoch and the metadata as they are in now, which may be nil.
+// keeps reports whether a change leaves the offset, the leader epoch and the metadata unchanged. The argument now is the current
+// offset, or nil if there is none.
 func (c *Change) keeps(now *cluster.Offset) bool {
 	return now != nil && c.New != nil && *c.New == now.Offset && c.Metadata == now.Metadata && orMinusOne(c.LeaderEpoch) == max(now.LeaderEpoch, -1)
 }

@@ -60,7 +60,7 @@ func formatOffset(n int64) string {
 	return fmt.Sprint(n)
 }
 
-// UnclearError refuses to guess which change an undo means.
+// UnclearError means that an undo could refer to several changes, and that kcoord does not guess which one is meant.
 type UnclearError struct {
 	Candidates []history.Event
 

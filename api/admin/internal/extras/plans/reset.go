@@ -50,7 +50,8 @@ type Reset struct {
 	MayAskBroker, AllowMembers, AllowOffline, RefuseFuture bool
 }
 
-// futureAfter is how far a caller's clock may be ahead.
+// futureAfter is how far ahead a requested time may be before it counts as being in the future. It allows for a caller whose
+// clock is ahead.
 const futureAfter = 5 * time.Second
 
 // metadataNote explains a change whose offset stays.
@@ -176,7 +177,7 @@ func (pl *Planner) newPlanner(ctx context.Context, req *Reset, committed []clust
 	return p, nil
 }
 
-// errorAtTime returns the error of an existing partition that the broker could not search for the requested time.
+// errorAtTime returns an error if the broker's search for the requested time has failed in a partition that exists.
 func (p *resetPlanner) errorAtTime() (err error) {
 	p.atTime.Each(func(found kadm.ListedOffset) {
 		if _, exists := p.logs[found.Topic][found.Partition]; exists && found.Err != nil {
@@ -353,7 +354,8 @@ func (p *resetPlanner) change(tp entity.TopicPartition) (*Change, error) {
 		if !ok || found.Err != nil {
 			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.Topic, tp.Number, cmp.Or(found.Err, p.logsErr))
 		}
-		// The log's end offset was read before the search by time. So a reset to that end skips no record that has arrived since.
+		// The log's end offset was read before the search by time. So if the search finds no record, a reset to that end offset
+		// skips no record that has arrived since.
 		c.New, _ = nearest(log, found.Offset)
 		if found.Offset < 0 || found.Offset >= log.End {
 			c.New, c.Note = new(log.End), "no record since that time"

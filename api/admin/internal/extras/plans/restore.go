@@ -261,8 +261,8 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	return nil
 }
 
-// adviceAfter returns a warning if kcoord restarted after all the changes that an undo has found, because a restart can hide a
-// later reset. Otherwise it returns "".
+// adviceAfter returns a warning if kcoord has restarted since the changes that an undo has found. A restart can hide a later
+// reset from the undo. Without such a restart, adviceAfter returns "".
 func (p *restorePlanner) adviceAfter(r restore.Result) string {
 	switch {
 	case p.startAdvice == nil:
@@ -339,8 +339,8 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 	return r, nil
 }
 
-// withUnknownMetadata returns the partitions for which the plan may not restore the metadata that they had at the given time. It
-// considers only partitions in which the application uses offset metadata.
+// withUnknownMetadata returns the partitions whose offset metadata at the given time is uncertain, so that the plan may restore
+// different metadata. It considers only partitions in which the application uses offset metadata.
 func (p *restorePlanner) withUnknownMetadata(targets map[entity.TopicPartition]restore.Target, at time.Time) (found []entity.TopicPartition) {
 	used := partitionSet{}
 	for _, e := range p.Events {

@@ -13,14 +13,15 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// maxClockSkew is how far the caller's clock may be ahead.
+// maxClockSkew is how far the caller's clock may be ahead of kcoord's before the difference matters.
 const maxClockSkew = time.Second
 
-// latestValidTime returns the time after which a date is in the future. Call it after reading the events.
+// latestValidTime returns the latest timestamp that does not count as being in the future. Call it after reading the events.
 func latestValidTime() time.Time { return time.Now().Add(maxClockSkew) }
 
-// earlier converts a time in the request from the caller's clock to kcoord's, which may be behind. The caller may also have
-// copied the time from kcoord's history, so the result is the earlier of two possible meanings.
+// earlier converts a time in the request from the caller's clock to kcoord's clock, which may be behind. If the caller has copied
+// the time from kcoord's history, it would need no conversion. kcoord cannot tell the two cases apart, so it uses the converted
+// time, which is the earlier one.
 func (req *Restore) earlier(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
@@ -28,7 +29,8 @@ func (req *Restore) earlier(t time.Time) time.Time {
 	return t.Add(-req.Behind)
 }
 
-// warnOfClock returns a warning if the clocks differ so much that the operator would notice it in the plan for a time.
+// warnOfClock returns a warning if kcoord's clock is noticeably behind the caller's. The warning names the time that the plan
+// uses instead of t.
 func (req *Restore) warnOfClock(t time.Time) []string {
 	if t.IsZero() || req.Behind < maxClockSkew {
 		return nil
@@ -37,8 +39,9 @@ func (req *Restore) warnOfClock(t time.Time) []string {
 		req.Behind.Round(time.Second), inspect.FormatEventTime(req.earlier(t)))}
 }
 
-// byOwnClock turns off the correction for the caller's clock if Since or Until is the exact time of a change. Such a time comes
-// from kcoord's own output. It returns a copy of the request in that case.
+// byOwnClock checks whether Since or Until is the exact time of a change. Such a time was copied from kcoord's own output, so it
+// needs no correction for the caller's clock. In that case, byOwnClock returns a copy of the request with the correction turned
+// off. Otherwise it returns req.
 func (h *manyHistories) byOwnClock(req *RestoreMany) *RestoreMany {
 	if !slices.ContainsFunc(h.changes, func(c restore.GroupChange) bool { return c.At.Equal(req.Since) || c.At.Equal(req.Until) }) {
 		return req
@@ -126,8 +129,9 @@ func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPa
 	return false
 }
 
-// isAheadOfCurrent reports whether an offset to restore is higher than the current offset, although no event has followed it.
-// Every backward move of an offset has an event, so the offset to restore must be older than its timestamp says.
+// isAheadOfCurrent reports whether an offset to restore is higher than the current offset, although the partition has had no
+// event since the time at. The history writes an event whenever an offset moves back. So the offset to restore must be older than
+// its timestamp says.
 func (p *restorePlanner) isAheadOfCurrent(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
 	unchanged := maps.Clone(targets)
 	for _, e := range p.Events {

@@ -41,7 +41,7 @@ type Restore struct {
 	Behind time.Duration
 
 	MayAskBroker, AllowMembers bool
-	// Force turns the refusal of a risk into a warning.
+	// Force accepts a risky restore with a warning. Without Force, such a restore is refused.
 	Force bool
 
 	isOneOfMany bool // PlanMany makes the request, so a group that needs no plan is no failure
@@ -58,8 +58,8 @@ type RestorePlan struct {
 // planPatience is how long a plan waits for the first read of the broker's log. It is shorter than the time limit of kcoord's commands.
 const planPatience = 20 * time.Second
 
-// PlanRestore plans a reset to earlier offsets. It reads the offsets before the history: if a change comes in
-// between, the plan expects offsets that are gone, and Apply refuses it.
+// PlanRestore plans a reset to earlier offsets. It reads the current offsets first, and the history second. If the offsets change
+// between the two reads, the plan expects the old values, so Apply refuses it.
 func (pl *Planner) PlanRestore(ctx context.Context, req *Restore) (*RestorePlan, error) {
 	g, err := pl.readGroupToRestore(ctx, req.Group, req.MayAskBroker)
 	if err != nil {
@@ -101,7 +101,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	case g.Code != 0:
 		return nil, inspect.GroupStatus(g.Code, id)
 	}
-	// A deleted group returns to its last owner.
+	// If the group was deleted, restore it at its last owner, which is either kcoord or the broker.
 	if g.IsMissing() && req.MayAskBroker && len(f.Events) > 0 && !g.IsAtBroker {
 		g.IsAtBroker = isLatestEventFromBroker(f.Events)
 	}

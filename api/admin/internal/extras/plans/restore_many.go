@@ -175,7 +175,8 @@ func (pl *Planner) knownGroups(ctx context.Context, req *RestoreMany, report fun
 	return ids, nil
 }
 
-// verifyAll returns the selected groups of the broker, once it has compared them with their coordinators.
+// verifyAll returns the selected groups that the broker owns. It first checks the watcher's copy of each group against the
+// group's coordinator.
 func verifyAll(ctx context.Context, n *coordinator.Node, req *RestoreMany, report func(Report) error) ([]string, error) {
 	const groupsPerCall = 1000
 	syncCtx, cancel := context.WithTimeout(ctx, planPatience)

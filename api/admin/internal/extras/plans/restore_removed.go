@@ -33,8 +33,8 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 		return plan, err
 	}
 
-	// The history has no other change that the operator could mean. So --force restores the removed offsets to any topic of the
-	// same name.
+	// The history has nothing else to undo, so the operator must mean the removed offsets. With --force, the plan restores them
+	// to the topic that has the same name now, whatever its topic id.
 	f.Events = withReversibleRemovals(r.events, func(c history.Change) bool {
 		_, exists := r.topics[c.Topic]
 		return exists
@@ -113,8 +113,8 @@ type deniedRemoval struct {
 	at           time.Time
 }
 
-// deniedOf returns a group's removed offsets of topics that kcoord's account may not describe. It returns only those in the
-// request's time range and partitions.
+// deniedOf finds the topics whose offsets kcoord has removed from a group, and that kcoord's account may not describe. It
+// considers only the removals within the request's time range and partitions.
 func (r removals) deniedOf(group string, req *RestoreMany) (found []deniedRemoval) {
 	times := history.Query{Since: req.since(), Until: req.Until}
 	for _, e := range r.events {
@@ -148,14 +148,15 @@ func (pl *Planner) cachedTopics(ctx context.Context) func([]string) (map[string]
 	}
 }
 
-// isRemoval reports whether kcoord has removed offsets because their topic seemed deleted. It is false for the broker's groups,
-// whose coordinator knows of each deletion.
+// isRemoval reports whether an event says that kcoord has removed offsets because their topic seemed deleted. It is false for the
+// broker's groups, because the broker knows for certain whether a topic was deleted.
 func isRemoval(e *history.Event) bool {
 	return e.Origin() == history.TopicDeleted && e.Source == history.Coordinated
 }
 
-// withoutReturned drops from the events each removal of offsets that kcoord has reversed itself when the topic returned. It also
-// returns the topics whose offsets are still removed.
+// withoutReturned filters a group's events. kcoord removes the offsets of a topic that seems deleted, and puts them back if the
+// topic returns. The result rest omits the removals that were reversed in this way. The result removed lists the topics whose
+// offsets are still removed.
 func withoutReturned(events []history.Event) (rest []history.Event, removed []string) {
 	type topic struct {
 		name string
@@ -181,7 +182,8 @@ func withoutReturned(events []history.Event) (rest []history.Event, removed []st
 	return rest, slices.Sorted(maps.Keys(names))
 }
 
-// withReversibleRemovals moves some removed offsets to events that an undo can reverse.
+// withReversibleRemovals lets an undo bring back some offsets that kcoord has removed for a deleted topic. It splits each removal
+// event: the changes that isReversible selects go into a separate event, which an undo can reverse.
 func withReversibleRemovals(events []history.Event, isReversible func(history.Change) bool) (all []history.Event) {
 	for _, e := range events {
 		if isRemoval(&e) && slices.ContainsFunc(e.Changes, isReversible) {

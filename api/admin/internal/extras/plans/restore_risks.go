@@ -22,7 +22,8 @@ type risk struct{ cause, advice string }
 
 func (r risk) String() string { return r.cause + ": " + r.advice }
 
-// refuseRisks names all risks at once, because one flag overrides them all. A forced plan gets warnings instead.
+// refuseRisks returns an error if the plan has risks. The error lists them all, because --force overrides them all. A forced plan
+// gets warnings instead.
 func (p *restorePlanner) refuseRisks() error {
 	var refusals []string
 	for _, r := range p.risks {

@@ -21,8 +21,8 @@ func describeStart(start time.Time) string {
 		history.MaxStartPause.Minutes(), inspect.FormatEventTime(start))
 }
 
-// startAdvice returns a warning if kcoord's latest restart may hide a reset of the group that is later than the time after.
-// Otherwise it returns "".
+// startAdvice warns that the history may lack a reset of the group's offsets, because a reset around kcoord's latest restart can
+// look like an ordinary commit. It returns "" if no such reset is possible later than the argument after.
 func (pl *Planner) startAdvice(ctx context.Context, req *Restore, g *inspect.Group, after time.Time) string {
 	n := pl.Inspector.Node()
 	if n == nil || !n.HasHistory() || g.IsAtBroker || req.isOneOfMany || req.Moment != BeforeLatestChange {

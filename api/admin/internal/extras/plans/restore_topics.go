@@ -36,7 +36,7 @@ func plannedTopicID(id [16]byte) *string {
 	return new(formatTopicID(id))
 }
 
-// fitToTopics compares the targets with the broker's topics, and completes the plan.
+// fitToTopics checks the offsets to restore against the broker's current topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
 	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // the partitions of a refusal are known
 	partitions := slices.Collect(maps.Keys(r.Targets))
@@ -65,9 +65,9 @@ func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err erro
 	return nil
 }
 
-// addOvertaken adds targets for the other selected partitions whose committed offset is still below the log start. Their
-// consumers have also jumped, but have not committed since, because no record has arrived. They would jump again at their next
-// start.
+// addOvertaken extends the undo of a jump, in which consumers skipped ahead because their offset was below the log start. It adds
+// the other selected partitions whose committed offset is still below the log start. The consumers have jumped there too, but
+// have not committed since, because no record has arrived. They would jump again at their next start.
 func (p *restorePlanner) addOvertaken(targets map[entity.TopicPartition]restore.Target) {
 	for tp, o := range p.current {
 		_, isPlanned := targets[tp]
@@ -77,8 +77,8 @@ func (p *restorePlanner) addOvertaken(targets map[entity.TopicPartition]restore.
 	}
 }
 
-// neverCommitted returns the selected partitions that have records, but neither an offset nor a target. The plan gives them no
-// offset, because the group may read only the others on purpose.
+// neverCommitted returns the selected partitions that have records, but neither a committed offset nor an offset to restore. The
+// plan leaves them without an offset, because the group may skip them on purpose.
 func (p *restorePlanner) neverCommitted(targets map[entity.TopicPartition]restore.Target) (found []entity.TopicPartition) {
 	for name, topic := range p.topics {
 		for n, log := range topic.Logs {
@@ -186,8 +186,9 @@ func restoresOnlyMetadata(t restore.Target, now *cluster.Offset) bool {
 	return now != nil && now.Offset == t.Offset && t.Metadata != "" && t.Metadata != now.Metadata
 }
 
-// setPosition sets the new offset, leader epoch and metadata of a change. A target from a periodic sample may have no metadata,
-// or older metadata. So if it has the current offset, the current epoch and metadata stay, unless only the sample has metadata.
+// setPosition sets the new offset, leader epoch and metadata of a change from the target t. If t comes from a periodic sample,
+// its metadata may be missing or out of date. So if such a target equals the current offset, the change keeps the current epoch
+// and metadata. The exception is a sample with metadata when the current offset has none.
 func setPosition(c *Change, t restore.Target, now *cluster.Offset) {
 	if t.IsSample && now != nil && now.Offset == t.Offset && (t.Metadata == "" || now.Metadata != "") {
 		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata

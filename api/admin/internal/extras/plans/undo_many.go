@@ -21,12 +21,13 @@ import (
 // chosenChanges are the changes of one group that an undo of many groups reverses.
 type chosenChanges struct {
 	times []time.Time // of their first requests
-	// isDoubtful means that one of these changes may be an ordinary commit, and so may all other changes of its batch.
+	// isDoubtful means that one of these changes may be a consumer's ordinary commit, and that no other change in its batch (see
+	// restore.Batches) is more certain.
 	isDoubtful bool
 }
 
-// chooseChanges decides which changes an undo of many groups reverses. It also reads the groups that are not selected, because
-// changes form a batch by following each other closely, and a batch would have gaps without those groups.
+// chooseChanges decides which changes an undo of many groups reverses. Changes that follow each other closely form a batch. So
+// chooseChanges also reads the groups that are not selected: without their changes, one batch could look like several.
 func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (map[string]chosenChanges, error) {
 	h, err := pl.readChanges(ctx, req, ids, report)
 	if err != nil {
@@ -139,7 +140,8 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	return h, nil
 }
 
-// addTimes adds a group's events to clock and gapEnds. It ignores the gaps that begin after the time until, which may be zero.
+// addTimes passes a group's events to h.clock. It also records in h.gapEnds when the latest gap in the group's history has ended.
+// It ignores gaps that begin after the time until, unless that time is zero.
 func (h *manyHistories) addTimes(id string, events []history.Event, until time.Time) {
 	h.clock.Now = latestValidTime()
 	h.clock.Add(events)
@@ -151,7 +153,7 @@ func (h *manyHistories) addTimes(id string, events []history.Event, until time.T
 	}
 }
 
-// undoChosen finds the targets for one of many groups.
+// undoChosen finds the offsets to restore for one group, in an undo of many groups.
 func (p *restorePlanner) undoChosen(chosen chosenChanges, offsets map[entity.TopicPartition]int64) (restore.Result, error) {
 	r, changedAgain := restore.UndoChosen(p.Events, chosen.times, p.isWanted, offsets)
 	if r.Reverses.Kind != 0 && len(r.Targets) == 0 && r.Created == nil {

@@ -47,7 +47,7 @@ var timeSteps = []time.Duration{
 	30 * time.Minute, time.Hour, 2 * time.Hour, 4 * time.Hour, 12 * time.Hour, day, 2 * day, 5 * day, 15 * day, 60 * day,
 }
 
-// Ticks returns labels for round times. All of them have the offset that the zone has at the end of the range.
+// Ticks returns labels for round times. All labels use the UTC offset that the time zone has at the end of the range.
 func (a Axis) Ticks() (ticks []Tick) {
 	var step time.Duration
 	for _, step = range timeSteps {
