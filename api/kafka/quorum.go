@@ -153,8 +153,8 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
-// Txn passes a request to the leader only if this node needs the answer to forward a client's request to the broker. It refuses
-// all other requests.
+// Txn passes a request to the leader only if it prepares the forwarding of a client's request to the broker, or reports the
+// outcome. It refuses all other requests.
 func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {
 	if f.leader == nil {
 		reply(nil, coordinator.ErrNotCoordinator)

@@ -92,8 +92,8 @@ func resultOf(resp response, ok bool) (response, error) {
 	return resp, nil
 }
 
-// Txn passes a request to the leader if the follower needs the answer to forward a client's request to the broker. It refuses all
-// other requests.
+// Txn passes a request to the leader only if it prepares the forwarding of a client's request to the broker, or reports the
+// outcome. It refuses all other requests.
 func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	switch req := req.(type) {
 	case txn.AddImplicit:

@@ -20,8 +20,7 @@ type probe struct {
 	proofs []int16
 	// refusesEmpty is true if Kafka authorizes an empty name first, and then answers INVALID_REQUEST.
 	refusesEmpty bool
-	// isOptional is true for rights that Kafka 3 does not have. Such a right is denied unless the response has one of the codes
-	// in proofs.
+	// isOptional is true for rights that Kafka 3 does not have. Such a right is denied unless the response proves it: see proves.
 	isOptional bool
 }
 

@@ -71,8 +71,8 @@ func (b *Broker) checkStartingBroker(resp *kmsg.MetadataResponse) error {
 	return nil
 }
 
-// awaitClusterID is like awaitCluster, but a sidecar waits only until its broker has reported the cluster id, and not for a
-// complete refresh.
+// awaitClusterID is like awaitCluster, but returns at once on a sidecar whose broker has already reported the cluster id, even
+// without a complete refresh.
 func (b *Broker) awaitClusterID(ctx context.Context) error {
 	if _, known := b.Cluster(); known && !b.gateway() {
 		return nil

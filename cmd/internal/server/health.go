@@ -138,9 +138,8 @@ func (s *server) warning() string {
 	return space + other
 }
 
-// readinessWarning returns the result of the method warning. If that is empty, it describes a fault that clients run into, if
-// there is one. Such faults do not fail the readiness check, because a load balancer could then take the node out of service for
-// good.
+// readinessWarning returns the result of warning or, if that is empty, the first severe fault that clients run into. Such a fault
+// does not fail the readiness check, because a load balancer could then hide the node for good.
 func (s *server) readinessWarning() string {
 	if ports := s.portsAtBroker(); ports != nil {
 		return cmp.Or(s.warning(), "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))

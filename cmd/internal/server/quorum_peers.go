@@ -220,9 +220,9 @@ func hasKey(members []quorum.Member, key nodekey.Fingerprint) bool {
 	return slices.ContainsFunc(members, func(m quorum.Member) bool { return infoOf(m).Key == key })
 }
 
-// Standbys implements kafka.Quorum. It leaves out dead voters, because a dead voter in Metadata would make clients fail to list
-// groups. Only the leader knows which voters run. Followers return the same voters as the leader, because aiokafka fails if two
-// nodes list different brokers.
+// Standbys implements kafka.Quorum. While this node has a leader, it leaves out dead voters, because a dead voter in Metadata would
+// make clients fail to list groups. Only the leader knows which voters run. Followers return the same voters as the leader,
+// because aiokafka fails if two nodes list different brokers.
 func (q *quorumNode) Standbys() []kafka.Peer {
 	if live := q.standbys.Load(); live != nil && q.roles.hasLeader() {
 		return *live

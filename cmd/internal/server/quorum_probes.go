@@ -139,9 +139,9 @@ func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	}
 }
 
-// probePort tests a port. If the port reports no leader, it still counts as working for as long as an election takes. This holds
-// even if another gateway reports a leader, because the nodes notice an election at different times. A failed probe drops the
-// port.
+// probePort tests a port. If a working port reports no leader, it still counts as working for as long as an election takes. This
+// holds even if another gateway reports a leader, because the nodes notice an election at different times. A failed probe drops
+// the port.
 func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
 	answer := w.probe(ctx, p)
 	deadline := time.Now().Add(w.electionWait)

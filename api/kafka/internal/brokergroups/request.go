@@ -69,8 +69,8 @@ func (r request) failsTrial() bool {
 	return false
 }
 
-// pass returns false if kcoord owns the group. Otherwise it passes the request to the broker, completes the call and returns
-// true. If claims is set, the broker becomes the owner of a new group.
+// pass returns false if kcoord owns the group. Otherwise it completes the call and returns true. It passes the request to the
+// broker, unless the owner is unknown. If claims is set, the broker becomes the owner of a new group.
 func (r request) pass(claims bool) bool { return r.passOrUndo(claims, func() {}) }
 
 // passOrUndo is like pass. If the broker refuses the request, it calls undo before the client gets the refusal.

@@ -39,8 +39,8 @@ func (k *Call) Announce(group, member string, generation int32) Question {
 }
 
 // PassThrough sends a request to the broker if the broker owns its group or transactional id. It reports whether it has completed
-// the call. The broker's response goes to the client unchanged. If the broker does not respond, fail builds the response from the
-// error.
+// the call. The broker's response goes to the client unchanged. If the forwarding fails, or the owner is unknown or has changed
+// meanwhile, fail builds the response from the error.
 func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool {
 	p, isPassed := k.Pass(q, func() (kmsg.Response, error) { return k.Forward(req) })
 	if !isPassed {
