@@ -70,7 +70,7 @@ func (c *conn) flushed() {
 }
 
 // expectsResponse reports whether the oldest pending call will still get a response. If the connection to the broker is lost,
-// forwarded calls get none. Neither do calls that wait for other members, such as JoinGroup. While the server shuts down, a
+// forwarded calls get none. Neither do calls with API.Parks, such as JoinGroup and UpdateFeatures. While the server shuts down, a
 // request that waits for records gets no response, unless other requests wait behind it. REQUIRES mu.
 func (c *conn) expectsResponse() bool {
 	if len(c.calls) == 0 {

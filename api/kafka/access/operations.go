@@ -61,9 +61,9 @@ func startCoordinator(b Broker, group string) (isStarting bool, err error) {
 // back to a test request for each group.
 const manyGroups = 4
 
-// grantsByOperations returns an ask function for a probe. The function sends one DescribeGroups, and grants the right on each
-// group whose authorized operations include the given one. It leaves the other groups undecided for the next probe. The broker
-// logs the denials of that next probe, as it would for the client's own request.
+// grantsByOperations returns an ask function for a probe. For at least manyGroups groups, the function sends one DescribeGroups,
+// and grants the right on each group whose authorized operations include the given one. It leaves all other groups undecided for
+// the next probe. The broker logs the denials of that next probe, as it would for the client's own request.
 func grantsByOperations(operation kmsg.ACLOperation) func(Broker, []string, codes) error {
 	return func(b Broker, groups []string, got codes) error {
 		if len(groups) < manyGroups {

@@ -24,8 +24,8 @@ type question struct {
 	names    []string
 	ids      [][16]byte
 	wantsAll bool // the question is about all topics
-	// needsAgreement means that a second broker must confirm the topics in kcoord's view. The question fails if that broker does
-	// not show one of them.
+	// needsAgreement means that the question fails if a second broker's response lacks a requested topic that is in kcoord's
+	// view. It does not fail merely because no second broker answers.
 	needsAgreement bool
 	done           chan error
 }

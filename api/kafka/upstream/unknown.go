@@ -36,7 +36,7 @@ func (u *unknownTopics) add(name *string, id [16]byte, err error) {
 	}
 }
 
-// addDeleting adds a topic that was deleted and created again. The new topic stays hidden until the committed offsets of the old
+// addDeleting adds the name of a deleted topic. Any new topic with that name stays hidden until the committed offsets of the old
 // one are deleted.
 func (u *unknownTopics) addDeleting(name string, id [16]byte) {
 	u.add(&name, id, fmt.Errorf("topic %q was deleted and %w", name, errDeleting))

@@ -21,7 +21,7 @@ const (
 	// longMarkerWait is how long a transaction may wait for its markers before it needs attention. It is longer than Kafka takes
 	// to replace the dead leader of a partition.
 	longMarkerWait = 10 * time.Second
-	// maxName limits the width of a group or transactional id in a problem's text, in columns.
+	// maxName limits the width of a group id, transactional id or topic name in a problem's text, in columns.
 	maxName = 60
 )
 

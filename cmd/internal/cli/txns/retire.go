@@ -187,7 +187,7 @@ func idsWith(all []*adminpb.Retirement, s coordinator.MoveStatus) (ids []string)
 
 func countIDs(ids []string) string { return table.Count(int64(len(ids)), "transactional id") }
 
-// refuseRetirement returns an error that lists the transactional ids that were not retired, or nil if ids is empty.
+// refuseRetirement returns an error that lists the transactional ids whose retirement was refused, or nil if ids is empty.
 func refuseRetirement(ids []string) error {
 	if len(ids) == 0 {
 		return nil

@@ -18,8 +18,8 @@ func (s series) canUndo(latest *history.Event) bool {
 		!latest.Sender().IsMember() && s.latest().count <= maxRepeats
 }
 
-// UndoCommand returns the command that undoes the entry's change in all affected groups, or "" if the change cannot be undone.
-// The argument pattern is the group pattern of the query that listed the entry.
+// UndoCommand returns the command that undoes the entry's change in all affected groups. It returns "" if the entry has only one
+// group, or if one command cannot undo the change. The argument pattern is the group pattern of the query that listed the entry.
 func (e *Entry) UndoCommand(pattern string) string {
 	if !e.canUndo {
 		return ""

@@ -109,8 +109,8 @@ func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition
 const unsubscribed = math.MaxInt64
 
 // clearUnsubscribed removes the lag in the topics to which the group no longer subscribes. The history does not say when the
-// group unsubscribed. So a partition's lag is removed from the first point at which its offset equals the current committed
-// offset. Earlier points keep their lag.
+// group unsubscribed. So a partition's lag is removed at each point at which its offset equals the current committed offset. The
+// other points keep their lag.
 func clearUnsubscribed(points []point, current []Partition) {
 	left := map[timeline.Partition]int64{}
 	for _, o := range current {

@@ -98,8 +98,8 @@ func (j Judge) RefusalsOf(id string) Verdict {
 	return v
 }
 
-// whyMissing says why the snapshot lacks a group. It returns "" if the group has neither members nor offsets left, so that there
-// is nothing to judge.
+// whyMissing says why the snapshot lacks a group. It returns "" if there is nothing to judge: the broker still lists the group,
+// but it has no members, and the deletion of its offsets is confirmed.
 func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
 	case l.MovingTo != "":
