@@ -52,7 +52,8 @@ func bytesSize(b []byte) int {
 // varintSize returns the size of a non-negative number as a zigzag varint.
 func varintSize(n int) int { return (bits.Len64(uint64(n)<<1|1) + 6) / 7 }
 
-// Class determines when a record is read: when its shard is opened, or only when its group or transactional id is loaded.
+// Class determines when a record is read: when its shard is opened, or only when its group or transactional id is loaded. A third
+// class has the records that belong to no group or transactional id.
 type Class uint8
 
 const (

@@ -109,8 +109,8 @@ func (m *Machine) classicObstacle(written *state.Classic) string {
 	return ""
 }
 
-// sizeObstacle checks that each record that the group writes in its next rebalance would fit into a record batch. It returns the
-// reason if one is too large, and otherwise "".
+// sizeObstacle checks that the records with the members' metadata, which the group's next rebalance may write, would each fit
+// into a record batch. It returns the reason if one is too large, and otherwise "".
 func (m *Machine) sizeObstacle(records *state.Group) string {
 	largest := 0
 	measure := func(r state.Record) {

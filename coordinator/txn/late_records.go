@@ -129,8 +129,9 @@ func (d Doubt) among(p Producer, added Topics) Topics {
 	case added == nil:
 		return d.Topics
 	case !slices.ContainsFunc(added, isAtBroker):
-		// This is an AddOffsetsToTxn. Make it wait until the broker's __consumer_offsets has been checked for late offsets. The
-		// check cannot be left to the TxnOffsetCommit that follows, because some libraries do not retry that request.
+		// The request adds only a group, as an AddOffsetsToTxn does. Make it wait until the broker's __consumer_offsets has been
+		// checked for late offsets. The check cannot be left to the TxnOffsetCommit that follows, because some libraries do not
+		// retry that request.
 		return ExposedToLateWrites(d.Topics, true)
 	}
 	return d.Topics.Within(added)

@@ -30,8 +30,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	case txn.Init:
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
-		// Refuse these requests later if the transaction is already open. The Java producer cannot abort while it retries one of
-		// them. So its transaction would time out, and the producer would be fenced.
+		// If the transaction is already open, accept these requests until the disk is even fuller. The Java producer cannot abort
+		// while it retries one of them. So its transaction would time out, and the producer would be fenced.
 		if id, _ := r.(txn.Request).Entity(); isOngoing(id) {
 			return diskspace.Scarce
 		}

@@ -94,7 +94,7 @@ func (s *Subscription) roleOf(p entity.TopicPartition) role {
 }
 
 // setUnjudged records why kcoord cannot tell whether a group has problems, and marks the Snapshot as incomplete. It does nothing
-// for a group that the settings tell kcoord to ignore.
+// for an ignored group (see Rules.Of).
 func (c *computation) setUnjudged(id string, of audience, reason string) {
 	if of == ignoredGroups {
 		return

@@ -115,8 +115,8 @@ func (t Total) Lag() (records int64, isKnown bool) { return t.records, t.partiti
 // Lost returns the number of records that were deleted before the group committed them.
 func (t Total) Lost() int64 { return t.lost }
 
-// MaybeLost returns the number of partitions in which exactly one offset was deleted before the group committed it. That offset
-// may have been a record, or only a transaction marker.
+// MaybeLost returns the number of partitions in which exactly one offset was deleted before the group committed it. It counts a
+// partition only if kcoord cannot tell whether that offset was a record or just a transaction marker.
 func (t Total) MaybeLost() int64 { return t.maybeLost }
 
 // Age returns the age of the oldest record that the group has not consumed, in milliseconds. It ignores partitions whose age is

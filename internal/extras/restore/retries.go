@@ -40,7 +40,8 @@ func (t track) findRetries() {
 }
 
 // excuseRetry handles a consumer's commit that moves offsets back, but looks like the late retry of an old commit. It lowers the
-// commit's Standing to Ordinary or Suspicion.
+// commit's Standing to Ordinary or Suspicion if the consumer has returned to its previous offsets, or if retryGrace has not
+// passed yet.
 func (v review) excuseRetry(e history.Event, now time.Time) history.Event {
 	switch {
 	case !v.any((*move).isBack), v.any(func(m *move) bool { return m.isBack() && !m.mayBeRetry }):

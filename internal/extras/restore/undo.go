@@ -83,9 +83,10 @@ func choose(all []*change, current map[Partition]int64) Result {
 	return candidates(all, open)
 }
 
-// oldestCoversAll reports whether it is safe to undo the oldest candidate, whichever candidate the operator had in mind. That
-// requires three things. The oldest candidate is certainly not a consumer's ordinary work. All others may be ordinary work, and
-// lie within maxIncident of it. And its undo goes back at least as far as the undo of any other, so that it skips no record.
+// oldestCoversAll reports whether it is safe to undo the oldest candidate, whichever candidate the operator had in mind. The
+// oldest candidate must be certain, and all others must be weak suspicions (history.Possible) within maxIncident of it. Its undo
+// must also skip no record. So it must neither advance nor delete an offset, and must go back at least as far as the undo of any
+// other candidate.
 func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
 	oldest := all[open[len(open)-1]]
 	if oldest.Doubt != history.Certain {

@@ -62,8 +62,8 @@ type fate struct {
 	mayHaveReturned          bool // the latest change went back to Before, but the coordinator may not serve it
 }
 
-// confirmsReturn reports whether the coordinator is back at the offset from before the chosen change. It applies if the log has
-// an unconfirmed commit of that old offset, and uses the current offset as the proof.
+// confirmsReturn reports whether an unconfirmed commit of the offset from before the chosen change has taken effect at the
+// coordinator. The proof is that the current offset is that old one, or is above it but still below the one that the change set.
 func (f *fate) confirmsReturn(now int64) bool {
 	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }

@@ -43,7 +43,7 @@ const (
 	IsExpiry
 )
 
-// HintOf returns the hint for an event. A commit that advances an offset counts as a possible reset only if kcoord knows how far
+// HintOf returns the hint for an event. The size of a forward step makes a commit a possible reset only if kcoord knows how far
 // the group's commits usually advance. Without that condition, every group would get a hint when it starts and after each
 // restart.
 func HintOf(e *Event) Hint {

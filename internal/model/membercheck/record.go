@@ -281,9 +281,9 @@ func (r *Record) CommitInTxn(now time.Time, offsets []Offset) (passed []entity.T
 	return r.Commit(now, offsets)
 }
 
-// CommitPlain is like CommitInTxn, for a client's commit outside a transaction, such as an auto-commit. It also adds each
-// partition whose offset advances to the record. That is needed because an auto-commit covers all records that the application
-// has polled, even in partitions that were not part of a refused transaction.
+// CommitPlain is like CommitInTxn, for a client's commit outside a transaction, such as an auto-commit. If the commit advances a
+// partition's offset, CommitPlain also adds that partition to the Record. That is needed because an auto-commit covers all
+// records that the application has polled, even in partitions that were not part of a refused transaction.
 func (r *Record) CommitPlain(now time.Time, offsets []Offset) (passed []entity.TopicPartition) {
 	advanced := slices.DeleteFunc(slices.Clone(offsets), func(o Offset) bool { return o.Offset <= o.Committed })
 	r.HasPlainCommit = r.HasPlainCommit || len(advanced) > 0

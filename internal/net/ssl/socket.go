@@ -11,7 +11,7 @@ import (
 const (
 	// maxPlainText is the most that one record carries.
 	maxPlainText = 16 << 10
-	// maxUrgentBytes tells the TLS records that must not be delayed by their size. Alerts and key updates are smaller than this.
+	// maxUrgentBytes is the size up to which a TLS record is sent without delay. Alerts and key updates are smaller than this.
 	// The records into which crypto/tls splits a long write are larger.
 	maxUrgentBytes = 512
 )

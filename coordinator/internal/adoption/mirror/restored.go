@@ -16,7 +16,7 @@ func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Of
 		return nil
 	}
 	for _, o := range atBroker {
-		// A client has changed the group at the broker since the backup. So an offset below the restored one may come from a
+		// The group's offsets at the broker have changed since the backup. So an offset below the restored one may come from a
 		// reset, even if the mirror's record lists that offset.
 		if restored, ok := find(own, o); isLater(o) || ok && o.Offset < restored.Offset {
 			later = append(later, o)

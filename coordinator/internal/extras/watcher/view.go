@@ -144,8 +144,8 @@ func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	return cmp.Or(w.visitCopies(s, groups, isCurrent, visit), err)
 }
 
-// visitCopies calls visit with a copy of each group for which isCurrent returns true. It holds the watcher's lock during
-// isCurrent, but not during visit. It fails if the session s has ended.
+// visitCopies calls visit with a copy of each listed group for which isCurrent returns true, unless kcoord owns that group. It
+// holds the watcher's lock during isCurrent, but not during visit. It fails if the session s has ended.
 func (w *Watcher) visitCopies(s *session, groups []*group, isCurrent func(*group) bool, visit func(lag.Scanned)) (err error) {
 	const groupsPerLock = 256
 	var copies []lag.Scanned

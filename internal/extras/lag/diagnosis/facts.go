@@ -30,7 +30,8 @@ type Facts struct {
 	Group   string
 	Members int
 	IsShare bool
-	// IsIgnored means that a lag rule tells kcoord to ignore the group. Such a group gets no findings.
+	// IsIgnored means that kcoord ignores the group, because of a lag rule or because it belongs to a console tool. Such a group
+	// gets no findings.
 	IsIgnored bool
 	// LateAfter replaces Late if it is longer. It does not delay the warnings about retention.
 	LateAfter time.Duration
