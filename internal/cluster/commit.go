@@ -73,7 +73,8 @@ func partitionError(topic string, partition int32, code int16) error {
 	return fmt.Errorf("the offset of %s-%d: %w", topic, partition, kerr.ErrorForCode(code))
 }
 
-// DeleteGroup deletes a group and its offsets. It may return kerr.GroupIDNotFound because it has repeated its request.
+// DeleteGroup deletes a group and its offsets. It may repeat its request, so kerr.GroupIDNotFound can mean that the first
+// attempt has deleted the group.
 func DeleteGroup(ctx context.Context, b Brokers, group string) error {
 	req := &kmsg.DeleteGroupsRequest{Groups: []string{group}}
 	resp, err := req.RequestWith(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: group}))

@@ -119,7 +119,7 @@ func (d *document) security() {
 	d.line("")
 	d.line("## TLS")
 	d.line("")
-	d.line("The same keys configure all uses of TLS. Their prefix selects the use:")
+	d.line("All uses of TLS have the same settings. The prefix of a setting selects the use:")
 	d.line("")
 	d.line("| Keys | Use |")
 	d.line("|---|---|")

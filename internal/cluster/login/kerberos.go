@@ -190,8 +190,8 @@ func reverseName(ctx context.Context, host string) string {
 	return ""
 }
 
-// machineName returns the full name of this machine for a loopback address, on which a sidecar reaches its broker.
-// It returns "" for other hosts.
+// machineName returns the full name of this machine if host is a loopback address, and "" otherwise. A sidecar reaches its
+// broker on such an address.
 func machineName(ctx context.Context, host string) string {
 	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		return ""

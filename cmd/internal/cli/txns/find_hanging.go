@@ -53,8 +53,8 @@ func printHanging(a *cli.AdminFlags, resp *adminpb.FindHangingResponse) error {
 	return incomplete
 }
 
-// hangingAdvice says how to end each hanging transaction. If kcoord may have committed a transaction, the advice gives only the
-// flags, and leaves the choice between commit and abort to the operator.
+// hangingAdvice returns a command that aborts each hanging transaction. If kcoord may have committed a transaction, the advice has
+// only the flags that identify it, so that the operator chooses between commit and abort.
 func hangingAdvice(hanging []*adminpb.HangingTransaction) (text string) {
 	var aborts, doubts strings.Builder
 	for _, x := range hanging {

@@ -20,7 +20,8 @@ import (
 // source is the broker's state of some groups in one partition of __consumer_offsets. It keeps only their latest
 // records, so its memory does not depend on the size of the partition.
 //
-// Several goroutines may call catchUp and freeze, if each of them has its own group. Nothing may run beside forget.
+// Several goroutines may call catchUp and freeze, if each of them has its own group. No other method may run at the same
+// time as forget.
 type source struct {
 	begun atomic.Int64 // counts the reads of the log
 

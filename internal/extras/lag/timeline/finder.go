@@ -62,7 +62,7 @@ type Query struct {
 	Ends []int64  // times for Line.EndAt
 }
 
-// Moment asks for the ages that some offsets had at a time.
+// Moment is a part of a query. It names a time, and the offsets of the records whose age at that time is wanted.
 type Moment struct {
 	At      int64
 	End     int64   // of the partition at that time
