@@ -130,7 +130,7 @@ func (n *Node) EachGroup(req group.Request, reply func([]group.Response, error))
 	n.groups.DoAll(req, reply)
 }
 
-// SomeGroups is like EachGroup, for the shards with from <= number < to.
+// SomeGroups is like EachGroup, but only sends the request to the shards whose numbers are in the range [from, to).
 func (n *Node) SomeGroups(from, to int, req group.Request, reply func([]group.Response, error)) {
 	n.groups[from:to].DoAll(req, reply)
 }

@@ -24,7 +24,8 @@ func (n *Node) ConfigureHistory(c HistoryConfig) { n.history.Configure(c) }
 // HistoryStats returns the size of the history. It does not wait.
 func (n *Node) HistoryStats() HistoryStats { return n.history.Stats() }
 
-// HasHistory reports whether the node records a history. If not, it can still read an older one until that expires.
+// HasHistory reports whether the node records a history. A node that records none can still read the history that was recorded
+// earlier, until that history expires.
 func (n *Node) HasHistory() bool { return n.o.History.Enabled }
 
 // SampleSpacing returns the usual time between two samples of the given age, for a group that keeps committing. The time is

@@ -29,7 +29,7 @@ type (
 	MirrorStats = mirror.Stats
 )
 
-// ErrBypassed is wrapped by the error for a group that another client uses at the broker.
+// ErrBypassed means that another client uses a group directly at the broker. Errors wrap it.
 var ErrBypassed = mirror.ErrBypassed
 
 // ConfigureMirror changes the settings of the mirror.

@@ -104,8 +104,8 @@ type Options struct {
 	// History contains the settings of the history. History.Enabled overrides Group.History and Txn.History.
 	History HistoryConfig
 
-	// IdleMemory limits the memory of groups without members and transactional ids without an open transaction, in
-	// bytes. Other groups and ids always stay in memory. 0 stands for 32 MiB.
+	// IdleMemory limits the memory of idle groups and transactional ids, in bytes. A group is idle if it has no members, and an
+	// id if it has no open transaction. Other groups and ids always stay in memory. 0 stands for 32 MiB.
 	IdleMemory int64
 }
 

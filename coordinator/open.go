@@ -2,9 +2,9 @@ package coordinator
 
 import "github.com/kcoord/kcoord/coordinator/shard"
 
-// keepOpen opens all shards at the start, and calls Open again after a request has opened a shard. The shard's method
-// Open also loads the entities that must be in memory, such as groups with members and open transactions. Requests for
-// other entities go on meanwhile. The shards of transactional ids come first, because groups with pending offsets wait
+// keepOpen calls Open on all shards at the start, and again whenever a request has opened a shard. The second call is needed
+// because Open also loads the entities that must be in memory, such as groups with members and open transactions. Requests for
+// other entities are served meanwhile. The shards of transactional ids are opened first, because groups with pending offsets wait
 // for markers from them.
 func (n *Node) keepOpen() {
 	for {

@@ -26,8 +26,8 @@ const (
 	poolFull, poolLow = 64, 16
 	// poolRetry is the minimum time between a failure and the next request, unless a producer waits.
 	poolRetry = time.Second
-	// checkRetry is the pause before ids are requested again to check whether the cluster was rebuilt. A broker that
-	// has just started refuses the first request.
+	// checkRetry is the pause before the pool repeats a failed request for ids whose purpose is to check whether the cluster was
+	// rebuilt. A broker that has just started refuses the first request.
 	checkRetry = 100 * time.Millisecond
 )
 

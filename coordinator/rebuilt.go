@@ -10,16 +10,16 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// A cluster that was rebuilt may keep its cluster id, because many installations set the id in a file. The new cluster
-// then gives the producer ids in the log to other producers. One cluster never gives out an id twice, so a repeated id
-// shows that the cluster was rebuilt.
+// A cluster that was rebuilt may keep its cluster id, because many installations set the id in a file. The new cluster then gives
+// out producer ids that kcoord's log already has for other producers. One cluster never gives out a producer id twice, so a
+// repeated one shows that the cluster was rebuilt.
 
 // RenewProducerIDs replaces the producer ids that are kept ready, and checks whether the cluster was rebuilt. Call it
 // after each new connection to the cluster. It does not wait.
 func (n *Node) RenewProducerIDs() { n.producerIDs.renew() }
 
-// unusedIDs returns the new producer ids that no transactional id has. If a transactional id already has one of them,
-// the cluster was rebuilt. Then unusedIDs also retires all producer ids in the log.
+// unusedIDs returns the producer ids in fresh that no transactional id uses. If one of them is already in use, the cluster must
+// have been rebuilt. In that case unusedIDs also retires all producer ids in the log.
 func (n *Node) unusedIDs(fresh []txn.ProducerID) ([]txn.ProducerID, error) {
 	used := n.idsOf(fresh)
 	for producer, id := range used {

@@ -24,8 +24,8 @@ const maxRetryTime = 100 * time.Millisecond
 // marker. Waiting is better than an error, because some client libraries hardly retry.
 const maxLookTime = 3 * time.Second
 
-// retryQueue holds requests that got CONCURRENT_TRANSACTIONS. They run again when the previous transaction may be
-// complete, or when their time is up.
+// retryQueue holds requests that got CONCURRENT_TRANSACTIONS. A request is retried as soon as the previous transaction might have
+// completed, or when its wait times out.
 type retryQueue struct {
 	// wakeups counts the calls of runAll, by the hash of the id. A collision only causes another attempt.
 	wakeups [4096]atomic.Uint32

@@ -71,7 +71,7 @@ func addGroups(a, b group.Counters) group.Counters {
 	}
 }
 
-// Stats visits one shard after the other. It does not open any.
+// Stats collects statistics from one shard at a time. It does not open any shard.
 func (n *Node) Stats() Stats {
 	s := Stats{Groups: group.Census{}, Shards: len(n.groups), Assignments: n.assignments.times()}
 	s.Idle, s.IdleLimit, s.Misses, s.Evictions = n.memory.Used(), n.o.IdleMemory, n.memory.Misses(), n.memory.Evictions()

@@ -119,8 +119,8 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 	})
 }
 
-// refusedMember reports whether a group has refused offsets because of the member that they name. The request that it
-// returns adds the refusal to the events of the transactional id.
+// refusedMember reports whether a group has refused a commit because of the member that the commit names. It also returns a
+// request that adds the refusal to the events of the transactional id.
 func refusedMember(r TxnCommit, done group.TxnCommitted) (_ txn.OffsetsRefused, isRefused bool) {
 	member := txn.RefusedMember{Group: r.Group, ID: r.MemberID, Generation: r.Generation, Code: firstCode(done)}
 	return txn.OffsetsRefused{Client: r.Client, TransactionalID: r.TransactionalID, Member: member}, member.IsStale()
@@ -209,8 +209,8 @@ func (c *inFlightCommits) end(producer int64, b *commitBatch) {
 	}
 }
 
-// send waits for the commits that are in flight at this moment, and then calls the function marker, which sends a
-// marker. If there are no such commits, it calls marker immediately.
+// send calls the function marker once the producer's commits that are now in flight have ended. That function sends the marker.
+// If there are no such commits, send calls it immediately.
 func (c *inFlightCommits) send(producer int64, marker func()) {
 	c.mu.Lock()
 	if all := c.batches[producer]; len(all) > 0 {

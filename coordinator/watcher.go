@@ -38,8 +38,8 @@ func (n *Node) groupOwner(id string) (isOwn, isMoving bool, err error) {
 	return isOwn, isMoving, err
 }
 
-// checkNoNames fails if a log has groups, transactional ids or their private records. A node that only watches could not serve
-// their clients, and would end their transactions without markers.
+// checkNoNames fails if any shard's log contains groups or transactional ids, or kcoord's private records about them. A node that
+// only watches could not serve their clients, and would end their transactions without markers.
 func checkNoNames(o Options) error {
 	for _, id := range o.shardIDs() {
 		log, err := o.Backend.Open(id, func(storage.Offset, error) {})

@@ -29,7 +29,8 @@ type workerKey struct {
 	group string
 }
 
-// This method queues the function f. After close was called, it calls f itself before it returns.
+// This method queues the function f. If the workers are closed and none is still running for the key, it calls f directly
+// instead.
 func (w *workers) run(key workerKey, f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,8 +69,8 @@ func (w *workers) takeIdle() chan job {
 	return jobs
 }
 
-// next takes the next function from a queue. If the queue is empty, next returns nil, and the goroutine that reads jobs
-// becomes idle or ends.
+// next takes the next function from a queue. If the queue is empty, next returns nil, and the calling worker becomes idle or
+// ends. The argument jobs is that worker's channel.
 func (w *workers) next(key workerKey, jobs chan job) func() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

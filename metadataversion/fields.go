@@ -6,7 +6,7 @@ import "math/bits"
 // number, so that checking a record does not allocate.
 type Fields uint32
 
-// The fields that differ between versions, and losses beyond single fields.
+// The record fields that differ between versions. The last three members stand for losses of more than a single field.
 const (
 	LeaderEpoch Fields = 1 << iota
 	ExpireTimestamp
@@ -35,7 +35,7 @@ var fieldNames = [...]string{
 	"assignmentTimestamp", "assignmentEpochs", "descriptionTopologyEpochs", "unknown tagged fields", "whole record", "damaged record",
 }
 
-// Names returns the names of the members. Fields have Kafka's names.
+// Names returns the name of each member of the set. A member that is a record field has the same name as in Kafka.
 func (f Fields) Names() []string {
 	var names []string
 	for one := range f.each {

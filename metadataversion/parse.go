@@ -81,9 +81,9 @@ func byName(name string) (Version, bool) {
 	return 0, false
 }
 
-// nearest returns up to four names that the user may have meant: versions of the same release. If the release is
-// unknown, they are the last versions of the releases before and after it. If the name has no release number, they are
-// the latest version and the lowest one of Kafka 4.x.
+// nearest returns up to four version names that the user may have meant. Normally these are versions of the release that the user
+// has named. If that release is unknown, nearest returns the last version of the previous release and of the next one. If name
+// has no release number, nearest returns the latest version and the lowest version of Kafka 4.x.
 func nearest(name string) []string {
 	release, _, _ := strings.Cut(name, "-")
 	if v, ok := byName(release); ok {

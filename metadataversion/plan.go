@@ -37,8 +37,8 @@ type lossKey struct {
 	what Fields
 }
 
-// NewPlanner starts a plan for a downgrade between two versions. The losses depend only on the records and on the
-// parameter to. The parameter from is needed for the report.
+// NewPlanner starts a plan for a downgrade between two versions. The losses depend only on the records and on the target version.
+// The current version (from) is needed only for the report.
 func NewPlanner(from, to Target) *Planner {
 	return &Planner{
 		plan:    Plan{From: from, To: to},
@@ -144,8 +144,8 @@ func (r lossyRecord) example() Example {
 	return e
 }
 
-// fatal adds a client that cannot continue after the downgrade, because its API, its transactional id or a field that
-// its open transaction needs would be lost.
+// fatal adds a record's client to the plan if that client cannot continue after the downgrade. That is the case if the client
+// would lose its API, its transactional id, or a field that its open transaction needs.
 func (p *Planner) fatal(rec lossyRecord, r Result) {
 	f := Fatal{Entity: string(rec.entity)}
 	switch {
@@ -181,9 +181,9 @@ func (p *Planner) fatal(rec lossyRecord, r Result) {
 	}
 }
 
-// producer fills in f and reports whether the loss stops the producer. A producer without its transactional id always
-// stops. Otherwise a producer stops only if it is in a transaction of transaction.version 2, because older releases
-// support versions 0 and 1.
+// producer fills in f and reports whether the lost fields stop the producer. A producer always stops if its transactional id is
+// lost. Otherwise it stops only if it is in a transaction of transaction.version 2, because older releases support only versions
+// 0 and 1.
 func (f *Fatal) producer(value []byte, lost Fields) bool {
 	const ongoing, prepareAbort, dead = 1, 3, 6
 	v := txnlog.NewTransactionLogValue()

@@ -54,7 +54,8 @@ type Reader struct {
 	damaged        [2]Outcome
 }
 
-// ReaderOf returns the reader of a release. Up to 3.9 it describes the Scala coordinators, which were the default.
+// ReaderOf returns the reader of a release. For releases up to 3.9, the reader describes the Scala coordinators, which were the
+// default then.
 func ReaderOf(r Release) Reader {
 	s := &states[r.last]
 	reader := Reader{

@@ -47,8 +47,8 @@ func NewRewriter(to Target) *Rewriter {
 	return &Rewriter{reader: ReaderOf(to.Release), target: to}
 }
 
-// Reads reports whether the target uses a record as it is stored: the release can read it, and the feature that its
-// type belongs to is on.
+// Reads reports whether the target can use a record without a rewrite. That is so if the target's release can read the record,
+// and the feature that the record's type belongs to is on.
 func (rw *Rewriter) Reads(log Log, key, value []byte) bool {
 	if log == GroupLog {
 		if t, err := groupmeta.TypeOfKey(key); err == nil && rw.reader.Knows(t) && !rw.knows(t) {

@@ -71,11 +71,12 @@ const (
 	V4_4_IV2
 )
 
-// versions lists all versions. Names, levels and the mark "metadata changed" are Kafka's. The record changes come from
-// the schemas, writers and readers of each release. docs/reference/records.md has a summary.
+// versions lists all versions. Names, levels and the mark "metadata changed" are Kafka's. The record changes come from the
+// schemas, writers and readers of each release. docs/reference/records.md has a summary.
 //
-// If a Kafka 4.x release has a new field, it writes the field at every finalized version. kcoord writes the field only
-// from the first version of that release on, so that records that are written at an older version do not contain it.
+// A Kafka 4.x release that adds a field writes it regardless of the finalized version. kcoord writes the field only if the
+// finalized version is at least the first version of that release. So records that kcoord writes at an older version do not
+// contain the field.
 var versions = [...]struct {
 	name    string
 	level   int16

@@ -61,7 +61,7 @@ type Target struct {
 // number.
 func TargetOf(v Version) Target { return Target{v, Defaults(v), ReleaseOf(v)} }
 
-// At returns the target with the given feature levels.
+// At returns a copy of t with the given feature levels.
 func (t Target) At(l Levels) Target {
 	t.Levels = l
 	return t

@@ -8,9 +8,9 @@ type Compactor interface {
 	// reads a snapshot. The bytes are valid only during visit. If the function visit returns an error, Latest stops and returns
 	// this error unchanged.
 	Latest(shard ShardID, visit func(Offset, Record) error) error
-	// Purge removes from a shard's log all durable records that Latest does not show. It also deletes the tombstones of
-	// those keys for which the function forget returns true. Control records stay while a record depends on them. A
-	// crash may undo a purge until a later record of any shard is durable.
+	// Purge removes from a shard's log all durable records that Latest does not show. It also deletes a tombstone if forget
+	// returns true for its key. Control records stay while a record depends on them. The purge is sure to survive a crash only
+	// after a later record of any shard is durable.
 	Purge(shard ShardID, forget func(key []byte) bool) error
 }
 

@@ -102,7 +102,7 @@ type Backend interface {
 	// function durable is not called after Open returns. All records that it appended are durable and below the new
 	// Log's End.
 	Open(shard ShardID, durable func(end Offset, err error)) (Log, error)
-	// Close makes all appended records durable, reports them, and closes the backend.
+	// Close makes all appended records durable, reports them to the durable callbacks, and closes the backend.
 	Close() error
 }
 

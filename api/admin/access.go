@@ -42,8 +42,8 @@ func (a Access) HasCredentials() bool { return a.Tokens != nil || a.NeedsCertifi
 // NeedsCertificates reports whether the API uses mutual TLS.
 func (a Access) NeedsCertificates() bool { return a.TLS != nil && a.TLS.ClientAuth != tls.NoClientCert }
 
-// AdmitsOperators reports whether the operators of this machine have the role write without credentials. They keep their access if the only
-// tokens are those of readers, such as Prometheus.
+// AdmitsOperators reports whether the operators of this machine get the role "write" without credentials. Tokens do not take this
+// access away as long as all of them are read-only, such as a token for Prometheus.
 func (a Access) AdmitsOperators() bool {
 	return a.AsksKernel && !a.NeedsCertificates() && (a.Tokens == nil || !a.Tokens.HasWriter())
 }

@@ -26,7 +26,7 @@ type Backups interface {
 	WriteBackup(w io.Writer, progress func(percent int)) (checksum string, err error)
 }
 
-// maxSaving limits concurrent backups. Each keeps the log's memory and files from being freed.
+// maxSaving limits the number of concurrent backups, because a running backup keeps the log's memory and files from being freed.
 const maxSaving = 4
 
 type backups struct {
@@ -42,8 +42,8 @@ type backups struct {
 func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backups_SaveBackupServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// Every reply of a shard proves that this node still leads, and so has all acknowledged records. Inspect does not
-	// depend on the group's owner, so a backup needs no broker.
+	// Any reply from a shard proves that this node is still the leader, and therefore has all acknowledged records. The probe is
+	// an Inspect request, which does not depend on the group's owner. So a backup needs no broker.
 	probe := ownership.Inspect{Name: entity.Name{Kind: entity.Group, ID: "kcoord-backup"}}
 	if _, err := inspect.AskGroup[group.Response](ctx, b.coordinator, probe); err != nil {
 		return err

@@ -60,7 +60,7 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 	return resp, nil
 }
 
-// describe returns a group, and its message without partitions and findings.
+// describe returns a group and the protobuf message that describes it. The message has no partitions and no findings.
 func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeGroupsRequest) (*inspect.Group, *adminpb.DescribedGroup, error) {
 	found, err := g.inspector.Group(ctx, id, req.GetBroker())
 	if inspect.IsAtBroker(err) {

@@ -20,7 +20,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// PlanAbort plans to abort the transaction of a transactional id, one in doubt, or a hanging transaction in a partition.
+// PlanAbort plans to abort one transaction: the transaction of a transactional id, a transaction in doubt, or a hanging
+// transaction in a partition.
 func (t *transactions) PlanAbort(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {
 	switch {
 	case req.GetTopic() == "":
@@ -43,7 +44,8 @@ func (t *transactions) PlanCommit(ctx context.Context, req *adminpb.PlanCommitRe
 
 func isEpoch(n int32) bool { return n >= 0 && n == int32(int16(n)) }
 
-// planEnd finds the one transaction that a request names. After a restore, an id can have an ongoing transaction, and others in doubt.
+// planEnd plans the commit or abort of the one transaction that a request names. After a restore, a transactional id can have
+// several: an ongoing transaction, and others that are in doubt.
 func (t *transactions) planEnd(ctx context.Context, req *adminpb.PlanCommitRequest, commit bool) (*adminpb.AbortPlan, error) {
 	id := req.GetTransactionalId()
 	switch {
@@ -194,8 +196,8 @@ func checkRecords(p *adminpb.AbortPlan, answered map[entity.TopicPartition]bool)
 	return nil
 }
 
-// checkOffsets refuses to commit records without the offsets that their producer wanted to commit with them. That producer
-// may have lost its input partitions to another one, which writes the same records.
+// checkOffsets refuses to commit a transaction that lacks the offsets that its producer wanted to commit in it. That producer may
+// have lost its input partitions to another producer, which writes the same records.
 func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *adminpb.AbortPlan) error {
 	refuse := func(reason string) error {
 		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q cannot be committed, because %s: its input would be processed twice, so abort it",

@@ -139,7 +139,8 @@ func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 	return resp, err
 }
 
-// leaderError replaces errors that clients would blame on their own connection, or on the node that they have called.
+// leaderError converts the error of a call that was forwarded to the leader. It replaces the errors that clients would wrongly
+// blame on their own connection, or on the node that they have called.
 func leaderError(err error, trailer *metadata.MD) error {
 	switch code := status.Code(err); {
 	case code == codes.Unimplemented:

@@ -60,7 +60,8 @@ func listEvents(events []history.Event, limit int) *adminpb.ListGroupEventsRespo
 	return resp
 }
 
-// thinSamples keeps evenly spaced samples, among them the latest.
+// thinSamples drops samples from the events. The remaining samples are evenly spaced, and include the latest one. Events of other
+// kinds stay.
 func thinSamples(events []history.Event, samples, keep int) (kept []history.Event) {
 	seen := 0
 	for _, e := range events {

@@ -62,7 +62,7 @@ func (h *historyService) ListEvents(ctx context.Context, req *adminpb.ListEvents
 	return resp, nil
 }
 
-// pauseWarnings names the times of a query during which the history was off.
+// pauseWarnings returns a warning for each period in which the history was off, if the period overlaps the query's time range.
 func pauseWarnings(n *coordinator.Node, q history.Query) (warnings []string, _ error) {
 	pauses, err := n.HistoryPauses()
 	for _, p := range pauses {

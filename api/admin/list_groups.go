@@ -66,7 +66,7 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	return resp, nil
 }
 
-// onlyRefused returns the groups that do not exist yet, because kcoord has refused all their commits.
+// onlyRefused returns the groups that would exist if kcoord had not refused all their commits.
 func (g *groups) onlyRefused(pattern *regexp.Regexp) (found []group.Listed) {
 	node := g.inspector.Node()
 	if node == nil {
@@ -165,7 +165,8 @@ func (g *groups) awaitLag(ctx context.Context, req *adminpb.ListGroupsRequest, r
 	return snapshot, nil
 }
 
-// recentLagTimeout is shorter than the time limit of kcoord's commands, so that they list the groups in any case.
+// recentLagTimeout is shorter than the time limit of kcoord's commands, so that a command still lists the groups if computing the
+// lag takes too long.
 const recentLagTimeout = 15 * time.Second
 
 // lag returns the lag that a request asks for. It returns nil if that takes too long.

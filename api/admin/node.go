@@ -20,7 +20,8 @@ type node struct {
 	replicas    func(context.Context) (cluster.Replicas, error)
 }
 
-// DescribeNode describes the process. On request, it adds its current condition and the state of the replicas.
+// DescribeNode describes this process. It adds the node's current condition and the state of the replicas if the request asks for
+// them.
 func (n *node) DescribeNode(ctx context.Context, req *adminpb.DescribeNodeRequest) (*adminpb.DescribeNodeResponse, error) {
 	resp := &adminpb.DescribeNodeResponse{}
 	proto.Merge(resp, n.description)

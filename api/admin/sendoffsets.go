@@ -18,9 +18,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// SendOffsetsToTransaction works like version 5 of TxnOffsetCommit: it also adds the group to the transaction
-// (KIP-890). Unlike TxnOffsetCommit, it must name a member and a generation, whatever the settings allow. The
-// broker's ACLs do not apply to it, so it needs the role write and is audited.
+// SendOffsetsToTransaction works like version 5 of TxnOffsetCommit, so it also adds the group to the transaction (KIP-890).
+// Unlike TxnOffsetCommit, the request must always name a member and a generation, whatever the settings allow. The broker's ACLs
+// do not apply to this call, so the caller needs the role "write", and the call is audited.
 func (t *transactions) SendOffsetsToTransaction(ctx context.Context, req *adminpb.SendOffsetsToTransactionRequest) (*adminpb.SendOffsetsToTransactionResponse, error) {
 	if field := missingField(req); field != "" {
 		return nil, status.Errorf(codes.InvalidArgument, "%s is missing: the request must name a producer, and the group, generation (or member epoch) and id of a member (KIP-447)", field)

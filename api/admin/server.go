@@ -74,9 +74,10 @@ type Options struct {
 	// groups and transactional ids that the broker owns, and to move them between the broker and kcoord.
 	CurrentNode func() *coordinator.Node
 	Lag         *lag.Cache // shares the lag of groups with other readers; may be nil
-	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. nil: the broker is embedded.
+	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. The field is nil if the broker is
+	// embedded.
 	ClusterVersion func() string
-	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. It may be nil.
+	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. The field itself may be nil.
 	FeatureNeeds func() []features.Need
 	// RefusedDowngrade returns why kcoord last refused a change of Kafka's features, or nil if there is no such refusal. The
 	// field itself may be nil.
@@ -180,11 +181,11 @@ func trustReader(context.Context) (identity, context.Context, error) {
 // drainTimeout is how long Drain waits for calls in flight.
 const drainTimeout = 300 * time.Millisecond
 
-// Drain reports the server as unhealthy, ends the streams and stops the server. It waits for calls in flight, but at
-// most for drainTimeout and only until ctx is done. Then it returns even if gRPC has not stopped yet, because a silent
-// client can delay that for two minutes.
+// Drain reports the server as unhealthy, ends the streams and stops the server. It waits for calls in flight until drainTimeout
+// has passed or ctx is done. It does not wait longer for gRPC to stop, because a silent client can delay the stop for two
+// minutes.
 //
-// Until ctx is done, it also waits for the work in the background, which uses the coordinator and the Broker.
+// Drain also waits for the background work, which uses the coordinator and the Broker. Only ctx limits this wait.
 func (s *Server) Drain(ctx context.Context) {
 	s.health.Shutdown()
 	(*s.drain)()

@@ -23,7 +23,7 @@ func withDetail(s *status.Status, detail protoadapt.MessageV1) error {
 // These constants limit the lists in the details of an error. gRPC sends the details in a header, whose size is limited.
 const maxDifferences, maxCandidateChanges = 10_000, 4
 
-// planStatus gives a refusal of package plans its status and its detail. It returns other errors unchanged.
+// planStatus converts a refusal from package plans into a gRPC status with a detail message. It returns other errors unchanged.
 func planStatus(err error) error {
 	refuse := func(detail protoadapt.MessageV1) error {
 		return withDetail(status.New(codes.FailedPrecondition, validText(err.Error())), detail)

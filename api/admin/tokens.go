@@ -86,7 +86,7 @@ func (t *Tokens) find(secret string) (token, bool) {
 	return found, ok
 }
 
-// HasWriter reports whether a token has had the role write since the start.
+// HasWriter reports whether any token has had the role "write" at any time since kcoord started.
 func (t *Tokens) HasWriter() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

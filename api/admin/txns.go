@@ -409,7 +409,7 @@ func caller(ctx context.Context) txn.Client {
 	return c
 }
 
-// describeBypasses sets the fields Bypass and BypassUnknown of kcoord's ids.
+// describeBypasses sets the fields Bypass and BypassUnknown for each described transactional id that exists in kcoord.
 func (t *transactions) describeBypasses(ctx context.Context, described []*adminpb.DescribedTransaction) {
 	if t.inspector.Brokers() == nil {
 		return

@@ -22,7 +22,8 @@ const (
 // DialFunc opens a tool's own connection to a broker, like kafka.Listener.Dial. The certificate may be nil.
 type DialFunc func(ctx context.Context, node int32, client *x509.Certificate) (net.Conn, error)
 
-// Brokers contains the ways in which a broker can identify a tool. Each one is nil if no listener offers it.
+// Brokers has a DialFunc for each way in which a broker can authenticate a tool. A DialFunc is nil if no listener offers that
+// way.
 type Brokers struct {
 	SASL        DialFunc // the broker expects a login
 	Certificate DialFunc // the broker gets a certificate with the tool's subject

@@ -17,7 +17,7 @@ const (
 	// kraftVersion is the feature that has level 1 if the voters can change.
 	kraftVersion = "kraft.version"
 
-	// observerSession is how long Kafka describes a silent observer.
+	// observerSession is how long Kafka keeps listing an observer in DescribeQuorum after the observer's last fetch.
 	observerSession = 5 * time.Minute
 
 	// The endpoint types of DescribeCluster.

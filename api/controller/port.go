@@ -45,7 +45,7 @@ type Options struct {
 	Nodes []string
 }
 
-// Port accepts and opens the connections of a node of a quorum.
+// Port is the network endpoint of one node in a quorum. It accepts the node's incoming connections, and dials its outgoing ones.
 type Port struct {
 	listener net.Listener
 	options  Options

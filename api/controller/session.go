@@ -34,7 +34,8 @@ type Replica interface {
 // ListenerName is the name of the quorum port among the endpoints of a node.
 const ListenerName = "CONTROLLER"
 
-// maxRequest is the largest request in bytes. Those of Kafka's tools have about 100, and SASL tokens a few thousand.
+// maxRequest limits the size of a request, in bytes. Requests from Kafka's tools have about 100 bytes, and SASL tokens a few
+// thousand.
 const maxRequest = 64 << 10
 
 // apis lists the requests that the port serves. All begin with version 0.

@@ -105,7 +105,8 @@ func errorCode(err error) int16 {
 	return kerr.UnknownServerError.Code
 }
 
-// errorMessage returns the text that Kafka's tool prints. As in Kafka, a follower sends none.
+// errorMessage returns the text that Kafka's tool prints. It returns nil for quorum.ErrNotLeader, because a follower in Kafka
+// sends no text either.
 func errorMessage(err error) *string {
 	if err == nil || errors.Is(err, quorum.ErrNotLeader) {
 		return nil

@@ -25,10 +25,11 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 // maxBrokerWait limits how long an ApiVersions request waits for the broker's first response after kcoord has started.
 const maxBrokerWait = time.Second
 
-// apiVersions handles ApiVersions requests. The response contains kcoord's own APIs, and the versions of the other APIs
-// that both kcoord and the broker support. Until the broker has answered once, kcoord announces all APIs that it can
-// forward. Clients would give up if the response did not contain Metadata. If kcoord cannot forward a later request, it
-// closes the connection, and clients try again.
+// apiVersions handles ApiVersions requests. The response contains kcoord's own APIs, and the versions of the other APIs that both
+// kcoord and the broker support.
+//
+// Until the broker has answered once, kcoord announces all APIs that it can forward, because clients would give up if the
+// response did not contain Metadata. If kcoord cannot forward a later request, it closes the connection, and clients try again.
 func (c *conn) apiVersions(k *call.Call, body []byte) error {
 	a := k.API
 	if k.Version > a.Max || k.Version < a.Min {

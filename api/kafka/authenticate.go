@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// Most frames before authentication are short. Longer ones share largeLoginBytes, so that unauthenticated clients
-// cannot exhaust the memory.
+// Most frames before authentication fit into smallLoginBytes. All longer frames share a budget of largeLoginBytes, so that
+// unauthenticated clients cannot exhaust the memory.
 const (
 	smallLoginBytes = 16 << 10
 	largeLoginBytes = 16 << 20

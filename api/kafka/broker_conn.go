@@ -24,8 +24,8 @@ const keepAliveDelay = time.Second
 // unknownSoftware is what brokers record for a client that does not name its software.
 var unknownSoftware = upstream.Software{Name: "unknown", Version: "unknown"}
 
-// ConnectToBroker opens this client's connection to the broker, unless it has one. It also replaces a connection that has ended
-// while the client's stayed open.
+// ConnectToBroker opens a broker connection for this client, unless one is already open. It also replaces a broker connection
+// that has ended while the client stayed connected.
 func (c *conn) ConnectToBroker() error {
 	lost := c.broker
 	if lost != nil && !c.mayReplaceBroker() {

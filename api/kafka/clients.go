@@ -104,8 +104,8 @@ func (c *conn) warnOld(req clients.OldRequest, outcome clients.Outcome) {
 	e.Msg("served a request version that Kafka 4 removed: upgrade the client, or allow it in legacy.clients.ids to stop this warning")
 }
 
-// withoutDenied returns the announcement without the old versions if the client must not use them. Produce keeps them,
-// as in Kafka 4, because librdkafka turns off compression if version 0 is missing (KAFKA-18659).
+// withoutDenied removes the old API versions from the ApiVersions announcement if the client must not use them. The old versions
+// of Produce stay, as in Kafka 4, because librdkafka turns off compression if version 0 is missing (KAFKA-18659).
 func (c *conn) withoutDenied(all *announcement) *announcement {
 	if c.oldOutcome() != clients.Denied {
 		return all

@@ -30,7 +30,8 @@ import (
 
 // conn is the connection of one client. Up to three goroutines work on it:
 //
-//   - The reader (serve) reads the requests and passes them to their handlers, which run on a borrowed stack.
+//   - The reader (serve) reads the requests and passes them to their handlers. These run on a large stack that is
+//     borrowed from a pool (see package stacks).
 //   - The writer (write) sends the responses in the order of the requests. It runs only while responses are ready.
 //   - BrokerConn.ReadResponses reads the broker's responses. It starts when the first request is forwarded. If
 //     no earlier response is pending, it runs the writer itself.

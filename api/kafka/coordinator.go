@@ -278,7 +278,7 @@ func (c *conn) ListsBroker() bool {
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
 }
 
-// accountTimeout limits how long a client waits for requests with kcoord's account.
+// accountTimeout limits how long a client waits for the requests that kcoord sends to brokers with kcoord's own account.
 const accountTimeout = 5 * time.Second
 
 // ForwardWithAccount implements call.Broker.

@@ -10,13 +10,14 @@ import (
 	"github.com/kcoord/kcoord/internal/net/heldsocket"
 )
 
-// A port that stands for a dead broker refuses connections, as the broker's own port does. Closing them is not enough: franz-go
-// looks for a new coordinator only if it cannot connect to the old one.
+// When a broker is dead, kcoord's port for it refuses connections, as the broker's own port does. Accepting and then closing them
+// is not enough: franz-go looks for a new coordinator only if it cannot connect to the old one.
 
 // followInterval is how often a port looks at the latest health check of its broker, to decide whether to refuse connections.
 const followInterval = 100 * time.Millisecond
 
-// reachedFor is how long a sidecar trusts a successful attempt to connect. The broker may log each one.
+// reachedFor is how long a sidecar assumes that its broker is reachable after a test connection has succeeded. This limits the
+// test connections, because the broker may log each one.
 const reachedFor = 5 * time.Second
 
 // followBroker makes a port refuse connections while its broker is dead, until the server shuts down.

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// Versions keeps the finalized version and features, which decide how the coordinator writes its records.
+// Versions stores the finalized metadata version and feature levels. These determine how the coordinator writes its records.
 type Versions interface {
 	Finalized() upgrade.Finalized
 	Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error)
@@ -79,8 +79,8 @@ func (a *announcement) addFeatures(f *upgrade.Finalized, transactionVersion int1
 		return
 	}
 	resp.FinalizedFeaturesEpoch = max(resp.FinalizedFeaturesEpoch, 0) + f.Epoch
-	// The tools of Kafka 4 have no names for versions below LowestOfKRaft4. So a lower version is announced only if it
-	// is the finalized one.
+	// The tools of Kafka 4 have no names for versions below LowestOfKRaft4. So announce a lower version as the minimum only if
+	// that version is currently finalized.
 	lowest := min(metadataversion.LowestOfKRaft4, max(f.Version, metadataversion.LowestLevel))
 	a.addFeature(metadataversion.FeatureName, lowest.Level(), metadataversion.Latest.Level(), f.Version.Level())
 	for _, feature := range metadataversion.Features() {

@@ -158,8 +158,8 @@ func (c *conn) findAtBroker(k *call.Call, typ int8, keys []string) (found []foun
 	return found, nil
 }
 
-// replaceAddress replaces a broker's address by that of its kcoord port, and returns false if it has none. A broker with
-// a sidecar advertises the address of that sidecar itself.
+// replaceAddress replaces a broker's address with the address of kcoord's port for that broker. It returns false if there is no
+// such port. A broker with a sidecar already advertises the sidecar's address.
 func (c *conn) replaceAddress(f *foundCoordinator) bool {
 	at, ok := nodeAddress{f.NodeID, f.Host, f.Port}, true
 	if gateway := c.port.listener.Gateway; gateway != nil {

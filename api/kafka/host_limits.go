@@ -28,7 +28,8 @@ type hostLimits struct {
 
 var errOldSession = fmt.Errorf("%w, so it must open a new fetch session, whose topics kcoord can check", hostacl.ErrRefused)
 
-// checkHost returns an error if an ACL for a host forbids a request of n bytes. The argument a is nil for an unknown API.
+// checkHost returns an error if an ACL that names a host forbids the request. n is the size of the request in bytes. a is nil if
+// the API is unknown.
 func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 	key := kmsg.Key(h.Key)
 	if c.isRelayed || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || !c.Authorizes() {

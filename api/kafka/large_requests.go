@@ -88,8 +88,8 @@ func (l *largeLogins) add(c *conn, n int) bool {
 	return largest != c
 }
 
-// gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its elements like
-// memory.reserve.
+// gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its array elements. For the result
+// release, see memory.reserve.
 func (c *conn) gatherValid(a *call.API, h *wire.Header, n int) (body []byte, release func(), err error) {
 	b, err := c.gather(a, h, n)
 	if err != nil {

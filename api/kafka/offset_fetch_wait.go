@@ -33,7 +33,8 @@ const (
 	fetchBackoff = 100 * time.Millisecond
 )
 
-// The first versions of OffsetFetch with an error code for the group, with several groups, and with a member's epoch.
+// Each constant is the version of OffsetFetch that introduced a feature: an error code for the group, several groups in one
+// request, and the member's epoch.
 const (
 	fetchWithGroupError = 2
 	fetchWithGroups     = 8

@@ -15,14 +15,15 @@ import (
 )
 
 // Brokers reach each other through their sidecars, and often choose a version without asking for ApiVersions. So a sidecar
-// forwards opaque requests: those that its broker serves, and that kcoord need not read. They use the sender's own connection
-// to the broker, after its login. A gateway forwards none, because their responses may contain addresses.
+// forwards opaque requests, which are the requests that its broker serves and that kcoord need not read. It forwards them on the
+// sender's own connection to the broker, after the sender has logged in. A gateway forwards no opaque requests, because their
+// responses may contain addresses.
 
 // unknownKey is the key of the dispatch table's fallback entry, which stands for all APIs without their own entry.
 const unknownKey kmsg.Key = -1
 
-// opaqueAPIs are the lines of the dispatch table that only a sidecar serves. With ZooKeeper, the brokers and their controller
-// send these requests.
+// opaqueAPIs are the entries of the dispatch table that only a sidecar serves. In a cluster with ZooKeeper, the brokers and their
+// controller send these requests.
 var opaqueAPIs = []call.API{
 	{Key: kmsg.LeaderAndISR, Max: 7, Optional: true},
 	{Key: kmsg.StopReplica, Max: 4, Optional: true},
@@ -49,7 +50,8 @@ func (c *conn) forwardsOpaque() bool {
 	return c.port.listener.Gateway == nil && !c.srv.o.Embedded && !c.isRelayed
 }
 
-// forwardOpaque forwards a request of n bytes whose API or version kcoord does not understand, or returns why it must not.
+// forwardOpaque forwards a request of n bytes whose API or version kcoord does not understand. If the request must not be
+// forwarded, it returns an error with the reason.
 func (c *conn) forwardOpaque(a *call.API, h *wire.Header, n int) error {
 	switch isAllowed, err := c.mayForwardOpaque(a, h); {
 	case err != nil:

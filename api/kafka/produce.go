@@ -59,7 +59,7 @@ func (c *conn) isSilent(h *wire.Header, n int) bool {
 	return err == nil && (to == call.ToBrokerSilent || to == call.ToBrokerInTxnSilent)
 }
 
-// produceInTxn checks a Produce of a transaction and forwards what the transaction accepts.
+// produceInTxn checks a transactional Produce request, and forwards the parts that the check allows.
 func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) error {
 	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
@@ -161,8 +161,8 @@ func (c *conn) hasWrites() bool {
 	return slices.ContainsFunc(c.calls, func(k *slot) bool { return k.writeEnded != nil })
 }
 
-// loseWrites reports the end of all Produce requests that the broker has not answered. It is unknown whether their
-// records were written, or will be.
+// loseWrites calls writeEnded for each Produce request that the broker has not answered. It is unknown whether the records of
+// these requests were written, or still will be.
 func (c *conn) loseWrites() {
 	c.mu.Lock()
 	var lost []func(bool)

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
-// Quorum tells a Server which node of a quorum coordinates.
+// Quorum tells a Server which node of the quorum is currently the coordinator.
 type Quorum interface {
 	// Role returns the current role of this node. The pointer changes with each term.
 	Role() *Role
@@ -74,7 +74,8 @@ type Peer struct {
 	Node    int32         // its id in the quorum
 	Broker  int32         // the broker behind a sidecar; -1 for a gateway, or if the broker is unknown
 	Address proxy.Address // the address of its first listener
-	// Listeners contains its addresses by the names of its listeners. It is empty for releases without named listeners.
+	// Listeners maps the name of each of the peer's listeners to its address. It is empty if the peer runs a release without
+	// named listeners.
 	Listeners map[string]proxy.Address
 }
 
@@ -111,7 +112,7 @@ func (c *conn) nextFrame() (int, error) {
 	return n, err
 }
 
-// IsFollower reports whether the current request has reached a node of a quorum that does not lead.
+// IsFollower reports whether the current request has reached a quorum node that is not the leader.
 func (c *conn) IsFollower() bool { return c.role.Node == nil }
 
 // produceChecker returns the checker for one Produce. In a quorum, the checker is bound to the current term. So the coordinator
@@ -175,7 +176,8 @@ func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 	reply(nil, f.listError())
 }
 
-// listError returns a retriable error, or nil if the follower should answer with an empty list.
+// listError returns the follower's error for a request to list groups or transactions. It is nil if the follower should answer
+// with an empty list, and a retriable error otherwise.
 func (f follower) listError() error {
 	if f.listsNothing() {
 		return nil

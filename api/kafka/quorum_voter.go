@@ -124,8 +124,8 @@ func describeNoProducers(k *call.Call, req *kmsg.DescribeProducersRequest) error
 	return nil
 }
 
-// describeVoterConfigs describes the resources that are voters, and leaves the others to the broker. Some clients expect
-// the order of their request.
+// describeVoterConfigs describes the resources that are voters, and asks the broker for the other resources. The response keeps
+// the order of the request, because some clients expect that.
 func describeVoterConfigs(k *call.Call, req *kmsg.DescribeConfigsRequest) error {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	others := *req

@@ -39,7 +39,8 @@ func (h relayHandler) Open(first relay.Request, broker relay.Asker) (relay.Conn,
 	return c.origin, nil
 }
 
-// newRelayedConn returns a connection for a follower's client at host:port, and the other end of its socket.
+// newRelayedConn returns a connection that stands for a client of a follower, and the other end of that connection's in-memory
+// pipe. client is the client's host:port.
 func (s *Server) newRelayedConn(role *Role, client string) (*conn, net.Conn, error) {
 	from, err := netip.ParseAddrPort(client)
 	if err != nil {

@@ -43,7 +43,7 @@ type Options struct {
 	Layout relay.Layout
 	// OffsetsPartitions is the number of partitions of __consumer_offsets.
 	OffsetsPartitions int32
-	// TransactionVersion limits the transaction.version that clients see: 2, or 1 without KIP-890. 0 means 2.
+	// TransactionVersion is the highest transaction.version that clients see: 2, or 1 to turn KIP-890 off. 0 means 2.
 	TransactionVersion int16
 	// Embedded is true if the broker runs inside this process (see package embedded).
 	Embedded bool
@@ -176,8 +176,8 @@ func (s *Server) Serve(l net.Listener, listener *Listener) error {
 	return s.serve(&port{listener: listener, node: -1, l: l})
 }
 
-// acceptBatch is how many connections a port accepts before it lets the waiting goroutines run. So a burst of clients waits in the
-// kernel's backlog. In Go's run queue, it would delay the quorum's heartbeats.
+// acceptBatch is how many connections a port accepts before it lets other goroutines run. This keeps a burst of clients waiting
+// in the kernel's backlog. If their goroutines waited in Go's run queue instead, they would delay the quorum's heartbeats.
 const acceptBatch = 16
 
 func (s *Server) serve(p *port) error {
@@ -333,9 +333,9 @@ func (s *Server) isDraining() bool {
 	return s.draining
 }
 
-// Shutdown closes all connections after their requests in flight were answered, or when ctx ends. Parked requests get
-// NOT_COORDINATOR at once. Shut the server down before the coordinator, so that commits in flight become durable and
-// are answered.
+// Shutdown closes each connection once its requests in flight have been answered, or when ctx ends. Parked requests get
+// NOT_COORDINATOR at once. Shut the server down before the coordinator, so that commits in flight become durable and are
+// answered.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	if !s.draining {

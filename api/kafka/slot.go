@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// slot is a call with its place in the order of responses. After the response was written, another request uses the
-// slot and its memory.
+// slot holds a call and its place in the order of responses. After the response is written, another request reuses the slot and
+// its memory.
 type slot struct {
 	call.Call
 	c *conn

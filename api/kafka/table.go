@@ -20,8 +20,8 @@ var kafkaNames = strings.NewReplacer("ACLs", "Acls", "ISR", "Isr", "SASL", "Sasl
 // apiName returns the name of an API in Kafka's metrics and documentation.
 func apiName(key kmsg.Key) string { return kafkaNames.Replace(key.Name()) }
 
-// served returns the dispatch table, with all APIs that kcoord serves. Other APIs are not announced. See opaque.go
-// for their requests.
+// served returns the dispatch table, with all APIs that kcoord serves. kcoord announces no other APIs. See opaque.go for how it
+// handles requests to those other APIs.
 func served() []call.API {
 	apis := []call.API{
 		{Key: kmsg.Produce, Current: 3, Max: 13, Route: routeProduce},

@@ -45,7 +45,8 @@ func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 	return err
 }
 
-// updateClusterFeatures passes a request to the cluster, unless kcoord's guard refuses it.
+// updateClusterFeatures forwards a request to the cluster, unless the features.Guard refuses it. That guard keeps the version of
+// kcoord's records consistent with the cluster's feature levels.
 func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	if c.isRelayed { // the client's own connection to a broker is on the follower
 		return featureupdate.Refuse(req, kerr.InvalidRequest, "Nothing was changed, because this node of kcoord does not pass the request to the cluster. "+

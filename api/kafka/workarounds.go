@@ -48,7 +48,8 @@ func (c *conn) wake() {
 	time.AfterFunc(maxWakeWait, func() { c.close(errWake) })
 }
 
-// maxWakeWait limits the wait for a woken client's close. Some libraries do not read from an idle connection.
+// maxWakeWait is how long wake waits for the client to close a half-closed connection, before it closes the connection itself.
+// Some libraries never notice the half-close, because they do not read from an idle connection.
 const maxWakeWait = 10 * time.Second
 
 func (s *Server) clusterView() (view workarounds.Cluster) {
@@ -73,7 +74,8 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 	return view
 }
 
-// isAtOwnPort reports whether the client has connected to a gateway itself, and not to its port for a broker.
+// isAtOwnPort reports whether the client has connected to a gateway's own port, and not to one of the ports that the gateway has
+// for the brokers.
 func (c *conn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
 
 // lacksBroker reports whether the client cannot reach a broker, so that a Metadata request would end its connection. It tests the

@@ -59,8 +59,8 @@ func (c *conn) stopWriting() {
 	c.changed.Signal()
 }
 
-// flushed waits until the writer has ended. If the connection is open, it also waits for all responses that will still
-// be written.
+// flushed waits until the writer has ended. If the connection is still open, it also waits until all expected responses are
+// written.
 func (c *conn) flushed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -68,7 +68,7 @@ type response struct {
 	Frame   []byte
 	Owners  []ownership.Answer
 	Passage txn.Passage
-	// IsAtBroker stands for ownership.ErrAtBroker. Failed is set too, for older releases.
+	// IsAtBroker means that the error is ownership.ErrAtBroker. Failed is then set too, for nodes of older releases.
 	IsAtBroker bool
 	// Refusal and HasNoVerdict answer a request with Features. Only leaders of older releases set Failed in response to such a
 	// request.
@@ -98,8 +98,8 @@ func newLink(ctx context.Context, nc net.Conn) *link {
 	return l
 }
 
-// send queues a message. Concurrent messages share a write. The queue is short, because a client's connection
-// waits for the response to each call.
+// send queues a message. Concurrent messages are sent in one write. The queue stays short, because a client's connection waits
+// for the response to each call.
 func (l *link) send(message any) {
 	l.mu.Lock()
 	l.queue = append(l.queue, message)

@@ -9,8 +9,8 @@ type pending[T any] struct {
 	waiting map[uint64]chan<- T
 }
 
-// send queues a message. The returned function waits for the reply. It returns false if the link ends or the channel stop is
-// closed first.
+// send queues a message, and returns the function await, which waits for the reply. await returns false if the link ends or its
+// stop channel is closed before the reply arrives.
 func (p *pending[T]) send(l *link, message func(id uint64) any) (await func(stop <-chan struct{}) (T, bool)) {
 	arrived := make(chan T, 1)
 	p.mu.Lock()

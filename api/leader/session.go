@@ -151,7 +151,7 @@ func (s *Session) GroupSettingsChanged(groups []string) {
 // TopicsChanged tells the leader that a client has changed topics through this node.
 func (s *Session) TopicsChanged(deleted bool) { s.TopicsChangedByName(nil, deleted) }
 
-// TopicsChangedByName is like TopicsChanged, but says which topics have changed. Without names, any may have.
+// TopicsChangedByName is like TopicsChanged, but says which topics have changed. If names is empty, any topic may have changed.
 func (s *Session) TopicsChangedByName(names []string, deleted bool) {
 	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted, names}}) // after a failure, the leader's next refresh finds the change
 }

@@ -87,5 +87,5 @@ func takesGroupsAsPattern(command *kong.Node) bool {
 // describeParts are the flags with which kafka-consumer-groups selects a part of a description.
 var describeParts = []string{"--members", "--offsets", "--state", "--verbose"}
 
-// commandFlags are the flags of kafka-consumer-groups whose commands have other names in kcoord.
+// commandFlags maps flags of kafka-consumer-groups to the kcoord commands that do the same under another name.
 var commandFlags = map[string]string{"--reset-offsets": "offsets reset", "--delete-offsets": "offsets delete"}

@@ -40,7 +40,7 @@ func decodeDecimal(ctx *kong.DecodeContext, target reflect.Value) error {
 	return nil
 }
 
-// warnOfPatterns warns of regular expressions in a command that seem to be meant as lists or as a shell's patterns.
+// warnOfPatterns warns if a regular expression on the command line looks as if the user meant a list or a shell pattern.
 func warnOfPatterns(call *kong.Context) {
 	for _, p := range call.Path {
 		v := p.Positional

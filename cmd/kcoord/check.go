@@ -110,7 +110,8 @@ func (c *checkCommand) placeTopics(protocol config.Protocol) string {
 	return shell.Command(format+" --yes", values...)
 }
 
-// askAdmin asks the admin API. Its address is empty if that API is off.
+// askAdmin returns a function that asks the admin API for the cluster's features. If that API is off, the address in admin is
+// empty.
 func askAdmin(admin *cli.AdminFlags) check.AskKcoord {
 	return func(ctx context.Context) *adminpb.ClusterFeatures {
 		var resp *adminpb.DescribeVersionsResponse

@@ -150,7 +150,7 @@ func (l commandLine) checkOneGroup() error {
 	return usererror.Errorf("%s takes one group: run it for each, or make one plan with `%s`", l.command.Path(), shell.Command("--pattern %s", strings.Join(ids, "|")))
 }
 
-// checkPattern fails if a command about one group or transactional id has got --pattern.
+// checkPattern fails if --pattern is passed to a command that works on a single group or transactional id.
 func (l commandLine) checkPattern() error {
 	hasPattern := slices.ContainsFunc(l.flags, func(flag string) bool { return strings.HasPrefix(flag, "--pattern=") })
 	if !hasPattern || len(l.command.Positional) == 0 || findFlag(l.command, "--pattern") != nil {
@@ -163,7 +163,7 @@ func (l commandLine) checkPattern() error {
 	return usererror.Errorf("%s takes one name, and no --pattern: find the names with kcoord %s --pattern, and run it for each", l.command.Path(), listing)
 }
 
-// checkAliasValues fails if a flag such as --group lacks its value. kong would call the flag unknown.
+// checkAliasValues fails if a flag such as --group lacks its value. Without this check, kong would report an unknown flag.
 func (l commandLine) checkAliasValues() error {
 	for _, flag := range l.flags {
 		if _, ok := asArgument(l.command, flag, ""); ok {
@@ -218,7 +218,8 @@ func (l commandLine) checkFamily(app *kong.Node) error {
 	return usererror.Errorf("unexpected argument %s, did you mean %s?", l.arguments[0], strings.Join(meant, " or "))
 }
 
-// checkBrokerFlags fails if a command does not take the flags with which Kafka's tools reach a broker.
+// checkBrokerFlags fails if the user has passed --bootstrap-server or --command-config, as for Kafka's tools, to a command that
+// does not take them.
 func (l commandLine) checkBrokerFlags() error {
 	hasClientFile := slices.ContainsFunc(l.flags, func(flag string) bool { return strings.HasPrefix(flag, "--command-config") })
 	if l.command.Path() == "serve" && hasClientFile {
@@ -249,7 +250,7 @@ func (l commandLine) checkBrokerFlags() error {
 // callsAPI reports whether a command calls the admin API of a running kcoord.
 func callsAPI(command *kong.Node) bool { return findFlag(command, "--tls-ca") != nil }
 
-// worksAtWatch reports whether a command of the admin API is useful without a coordinator.
+// worksAtWatch reports whether a command that calls the admin API is useful with kcoord watch, which runs no coordinator.
 func worksAtWatch(command *kong.Node) bool {
 	switch family, name, _ := strings.Cut(command.Path(), " "); family {
 	case "groups":

@@ -12,7 +12,7 @@ import (
 
 type configReloadCommand struct{ cli.AdminFlags }
 
-// Run lets one node read its settings again, and prints the outcome.
+// Run makes one node reload its settings, and prints the outcome.
 func (r *configReloadCommand) Run(ctx context.Context) error {
 	return r.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ReloadSettings(ctx, &adminpb.ReloadSettingsRequest{})

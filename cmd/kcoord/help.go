@@ -52,7 +52,7 @@ var rareCommands = []string{"log dump", "log verify", "record decode", "storage 
 
 func isRare(command *kong.Node) bool { return slices.Contains(rareCommands, command.Path()) }
 
-// sectionedCommands returns the commands that the sections name, and gives each the title of its section.
+// sectionedCommands returns the commands that are listed in the sections. It sets each command's Group to its section.
 func sectionedCommands(app *kong.Node, sections []helpSection) (sorted []*kong.Node) {
 	commands := app.Leaves(true)
 	for _, section := range sections {
@@ -71,9 +71,9 @@ func sectionedCommands(app *kong.Node, sections []helpSection) (sorted []*kong.N
 
 var helpLayout = kong.HelpOptions{Compact: true, FlagsLast: true, ValueFormatter: kong.DefaultHelpValueFormatter}
 
-// helpOptions print the help in sections. They also let a command like "kcoord downgrade" have flags and subcommands.
-// kong needs a default subcommand for that. Its name is removed, so that help and errors show only "kcoord downgrade
-// --to=VERSION".
+// helpOptions make kong print the help in sections. They also let a command like "kcoord downgrade" have both flags and
+// subcommands. kong allows that only through a default subcommand. The options erase the name of that subcommand, so that help
+// and errors show only "kcoord downgrade --to=VERSION".
 var helpOptions = []kong.Option{
 	kong.ConfigureHelp(helpLayout),
 	kong.PostBuild(func(k *kong.Kong) error {

@@ -18,7 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// placeTopicsCommand takes the settings of a coordinator broker's sidecar.
+// placeTopicsCommand has the flags of the command that places the coordinators' topics. The command reads the same settings as
+// the sidecar of a coordinator broker.
 type placeTopicsCommand struct {
 	Config     string   `placeholder:"FILE" help:"File with the settings of this machine's sidecar, in YAML."`
 	Properties string   `placeholder:"FILE" help:"File with its settings in Kafka's format."`

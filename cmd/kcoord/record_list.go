@@ -30,7 +30,7 @@ type recordListCommand struct {
 	Name *string `arg:"" optional:""` // only for the error that shows the right command
 }
 
-// BeforeReset hides Name from the help. kong ignores the tag hidden on arguments.
+// BeforeReset hides the argument Name from the help, because kong ignores the struct tag "hidden" on positional arguments.
 func (*recordListCommand) BeforeReset(call *kong.Context) error {
 	call.Selected().Positional = nil
 	return nil

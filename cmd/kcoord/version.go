@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// version is the release. CHANGELOG.md lists its changes. scripts/release.sh sets it.
+// version is the version number of this release. scripts/release.sh sets it. CHANGELOG.md lists the changes of the release.
 var version string
 
 func init() {

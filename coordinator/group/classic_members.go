@@ -23,7 +23,7 @@ type noMembers struct{ classicMembers }
 
 func (*noMembers) Close() {}
 
-// ownMembers replaces noMembers with a classic group that may be changed.
+// ownMembers gives a group its own classic.Group, which may be changed, if the group still uses the shared, read-only noMembers.
 func (m *Machine) ownMembers(e *entry) {
 	if e.members == members(m.noMembers) {
 		e.members = &classicMembers{classic.New(e.id, time.Time{}), &m.step}

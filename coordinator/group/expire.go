@@ -14,8 +14,8 @@ const moveGrace = time.Minute
 // slow, because it must first copy all recent records of the shard's log to the key table.
 const checkPatience = 30 * time.Second
 
-// Check is a request to delete the expired offsets of a group, and the group if it has expired. The response is a
-// Checked. Machine also returns a Check as an effect, if it is time to check a group that is not in memory.
+// Check is a request to delete the expired offsets of a group. If the group itself has expired, it is deleted too. The response
+// is a Checked. Machine also returns a Check as an effect, when it is time to check a group that is not in memory.
 type Check struct{ Group string }
 
 // Checked is the response to Check.
@@ -72,8 +72,8 @@ func (m *Machine) expire(e *entry, out *output) {
 	}
 }
 
-// expiresAt returns when an offset expires: at the time that its commit has set (versions 2 to 4 of OffsetCommit), or
-// after the retention time. The result paused is true if no offset of the group may expire now.
+// expiresAt returns when an offset expires. If the commit has set an expiry time (versions 2 to 4 of OffsetCommit), that time
+// applies. Otherwise the offset expires after the retention time. paused is true if none of the group's offsets may expire now.
 func (m *Machine) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool) {
 	start, paused := e.members.RetentionStart(o.Committed)
 	// A downgrade deletes a consumer group in several steps. Meanwhile its subscriptions are incomplete.
@@ -91,8 +91,8 @@ func (m *Machine) retentionOf(o state.Offset) time.Duration {
 	return m.cfg.Retention
 }
 
-// expireGroup deletes a group without offsets and members. Unlike Kafka, it keeps the group while a new member has got
-// its id but has not joined with it yet. Otherwise the id would become invalid.
+// expireGroup deletes a group that has neither offsets nor members. Unlike Kafka, it keeps the group while a new member has
+// received its member id but has not joined with it yet. Otherwise that id would become invalid.
 func (m *Machine) expireGroup(e *entry, out *output) {
 	if e.members.Idle() {
 		m.deleteGroup(e, out)

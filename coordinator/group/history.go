@@ -163,8 +163,8 @@ func (m *Machine) resample(e *entry) {
 	e.wasLoaded = true
 }
 
-// Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call, while
-// Config.History was set. The groups may since have been evicted or deleted. It must not be called during a step.
+// Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call. Changes count only
+// while Config.History is set. The groups may since have been evicted or deleted. Unsampled must not be called during a step.
 func (m *Machine) Unsampled() (ids []string) {
 	for e := range m.unsampled {
 		e.isUnsampled, ids = false, append(ids, e.id)

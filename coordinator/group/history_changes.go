@@ -16,7 +16,7 @@ func positionOf(o *state.Offset) history.Position {
 	return history.Position{Offset: o.Offset, Committed: o.Committed, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, TopicID: o.TopicID}
 }
 
-// changesOf returns the partitions whose positions the records change, in order. g is nil if the group has no records yet.
+// changesOf returns the offset changes that the records make, sorted by partition. g is nil if the group has no records yet.
 func changesOf(g *state.Group, recs []state.Record) []history.Change {
 	var all []history.Change
 	isSorted := true // and each partition comes once

@@ -13,7 +13,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
-// Sender is the client of a connection, as the history names it. It never changes, so all its requests can share it.
+// Sender identifies the client of a connection for the history. A Sender never changes, so all requests of the connection can
+// share it.
 type Sender struct {
 	history.Actor
 	Connection uint64 // its number, or 0

@@ -12,7 +12,8 @@ import (
 // as unusual: after each start of kcoord, in a new group, and for a partition that some commits have omitted. This file looks at
 // all partitions of such a commit together, to decide whether it needs an event.
 
-// maxReconnectPause is the longest time between a partition's commits before and after a reconnect.
+// maxReconnectPause limits the time between a partition's last commit before a reconnect and its first commit after it. After a
+// longer pause, the commit does not count as ordinary.
 const maxReconnectPause = time.Minute
 
 // isOrdinary reports whether a commit looks like the normal progress of a consumer. The commit must not lower any offset.

@@ -22,7 +22,8 @@ var kindNames = [...]string{"classic", "consumer", "share", "streams"}
 
 func (e *entry) isSupported() bool { return e.kind == kindClassic || e.kind == kindConsumer }
 
-// learnKind sets the kind of a group by the type of one of its records. Classic groups have no such records.
+// learnKind derives the kind of a group from the type of one of its records. It ignores the records of classic groups, whose
+// types do not determine a kind.
 func (e *entry) learnKind(t groupmeta.Type) {
 	switch {
 	case slices.Contains(consumer.Types, t):

@@ -102,16 +102,16 @@ func (e *entry) state() string {
 	return stateEmpty
 }
 
-// trimmed removes the spaces around the name of a state in a filter, as Java does. Kafka does not trim the names of
-// types.
+// trimmed removes the spaces around a name, like Java's String.trim. Kafka trims the state names in a filter, but not the type
+// names.
 func trimmed(name string) string {
 	return strings.TrimFunc(name, func(r rune) bool { return r <= ' ' })
 }
 
 func untrimmed(name string) string { return name }
 
-// matches reports whether a filter is empty or contains a name, in upper or lower case. As in Java, a non-ASCII letter
-// does not match an ASCII letter.
+// matches reports whether a filter is empty or contains the name. The comparison ignores case. As in Java, a non-ASCII letter
+// never matches an ASCII letter.
 func matches(filter []string, name string, trim func(string) string) bool {
 	for _, f := range filter {
 		if f = trim(f); len(f) == len(name) && strings.EqualFold(f, name) {

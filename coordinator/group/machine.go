@@ -226,8 +226,8 @@ func (m *Machine) NextTimer() (time.Time, bool) {
 	return at, fire != nil
 }
 
-// firstTimer returns the earliest of all timers, and the function that fires it. The function is nil if there is no
-// timer. At equal times, members come before the retention check.
+// firstTimer returns the earliest of all timers, and the function that fires it. The function is nil if there is no timer. If a
+// timer for members and the retention check are due at the same time, the timer for members comes first.
 func (m *Machine) firstTimer() (at time.Time, fire func(*Machine, *output)) {
 	if t := m.timers.First(); t != nil {
 		at, fire = t.When(), (*Machine).fireClassic

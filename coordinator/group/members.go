@@ -27,8 +27,8 @@ type members interface {
 	// Holder returns the generation and the protocol in which a member got its assignment, or an error code.
 	Holder(id string, instance *string) (generation int32, protocol string, code int16)
 
-	// MayCommit returns an error code if the member must not commit offsets. If unlessOwner is true, the commit is
-	// allowed nevertheless if Owns is true for all of its partitions (KIP-1251).
+	// MayCommit returns an error code if the member must not commit offsets. If unlessOwner is true, the code does not apply to a
+	// commit in which the member owns every partition, as reported by Owns (KIP-1251).
 	MayCommit(kind.Committer) (code int16, unlessOwner bool)
 	Owns(by kind.Committer, topic string, topicID [16]byte, partition int32) bool
 	// Committed is called after a commit outside a transaction was allowed.
@@ -92,7 +92,7 @@ func (m *Machine) setSessionGrace(grace time.Duration) {
 // Refusal reports a request that would have exceeded Config.MaxMemberBytes.
 type Refusal = kind.Refusal
 
-// MemberBytes returns the memory of the machine's members. It must not be called during a step.
+// MemberBytes returns how many bytes of memory the members of the machine's groups take. It must not be called during a step.
 func (m *Machine) MemberBytes() int { return m.memberBytes }
 
 // ShareMemberLimit makes several machines share the limit Config.MaxMemberBytes. The function total returns the sum of their
@@ -148,7 +148,8 @@ func (m *Machine) writeTombstones(e *entry, out *output) {
 	}
 }
 
-// isSubscribed reports whether a member may have subscribed to the topic. The group's offsets of such a topic are kept.
+// isSubscribed reports whether any member subscribes to the topic, or might do so because the subscriptions are unknown. The
+// group keeps its offsets for such a topic.
 func isSubscribed(g members, topic string) bool {
 	is, known := g.Subscribes(topic)
 	return is || !known && g.ProtocolType() == kind.ConsumerProtocol

@@ -40,7 +40,7 @@ func (e *entry) isDraining() bool {
 	return move != nil && move.To == ownership.Broker && move.Serves == ownership.Kcoord
 }
 
-// waitsForBroker reports whether a request would add a member to a group that is being drained.
+// waitsForBroker reports whether a request would add a member. Such a request must wait while the group is being drained.
 func (m *Machine) waitsForBroker(e *entry, req Request) bool {
 	holder := func(id string, instance *string) int16 {
 		if e.members == nil {

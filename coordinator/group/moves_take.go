@@ -27,7 +27,7 @@ type Taken struct {
 	// Observed describes the group as the broker's records show it. They do not show whether a classic group is rebalancing.
 	Observed
 	Obstacle string // why nothing was stored; "": none
-	// NeedsMember means that kcoord refuses the group's transactional commits unless they name a member.
+	// NeedsMember means that kcoord accepts a transactional commit for the group only if the commit identifies a group member.
 	NeedsMember bool
 }
 

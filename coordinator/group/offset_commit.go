@@ -125,8 +125,8 @@ func commitReply(r Commit, code int16) *kmsg.OffsetCommitResponse {
 	return resp
 }
 
-// metadataOf returns the metadata of an offset. ok is false if the metadata exceeds the limit, or if no record can hold
-// the metadata or the name of the topic.
+// metadataOf returns the metadata of an offset. ok is false if the metadata exceeds offset.metadata.max.bytes, or if the metadata
+// or the topic's name is too long for a record.
 func (m *Machine) metadataOf(topic string, metadata *string) (s string, ok bool) {
 	if metadata != nil {
 		s = *metadata

@@ -37,10 +37,10 @@ type Heartbeat struct{ *kmsg.HeartbeatRequest }
 // order of the request (version 3, KIP-345).
 type Leave struct{ *kmsg.LeaveGroupRequest }
 
-// Commit is an OffsetCommit request. The response is a *kmsg.OffsetCommitResponse. All topics exist and have names and
-// ids, because api/kafka has removed the others. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces
-// it by ILLEGAL_GENERATION for versions before 9. The caller may reuse the memory of the metadata after the reply.
-// Version is the client's, because members of the consumer protocol must use version 9 or later.
+// Commit is an OffsetCommit request. The response is a *kmsg.OffsetCommitResponse. All topics exist and have names and ids,
+// because api/kafka has removed the others. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it by
+// ILLEGAL_GENERATION for versions before 9. After the reply, the caller may reuse the memory of the offsets' metadata. The field
+// Version keeps the version that the client sent, because members of the consumer protocol must use version 9 or later.
 type Commit struct{ *kmsg.OffsetCommitRequest }
 
 // CommitBy is a Commit with its sender, for the history. Send it as a pointer, which needs no allocation if the caller
@@ -96,7 +96,8 @@ type GroupDeleted struct {
 // FindTopics asks which groups of the shard have offsets of some topics. It loads no group. The response is a TopicsFound.
 type FindTopics struct{ Topics map[string][16]byte }
 
-// TopicsFound contains sorted ids. Groups that are in neither list have no offsets of the topics.
+// TopicsFound is the response to FindTopics: two sorted lists of group ids. Groups that are in neither list have no offsets of
+// the topics.
 type TopicsFound struct {
 	Candidates []string // have committed offsets of the topics, or pending offsets of any topic
 	OnDisk     []string // are not in memory and have no pending offsets, so their durable records decide

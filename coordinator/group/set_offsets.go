@@ -122,7 +122,7 @@ func (r SetOffsets) size() (bytes int) {
 	return bytes
 }
 
-// onlyUnread reports whether all changes are deletions, and no member reads the topics.
+// onlyUnread reports whether the changes only delete offsets, and only of topics to which no member subscribes.
 func onlyUnread(g members, changes []OffsetChange) bool {
 	return g.ProtocolType() == kind.ConsumerProtocol && !slices.ContainsFunc(changes, func(c OffsetChange) bool {
 		return c.New >= 0 || isSubscribed(g, c.Topic)

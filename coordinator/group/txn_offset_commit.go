@@ -27,8 +27,8 @@ type TxnCommit struct {
 	atBroker map[entity.TopicPartition]int64 // see GuardedCommit
 }
 
-// TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND; api/kafka replaces it
-// and STALE_MEMBER_EPOCH by ILLEGAL_GENERATION for versions before 6.
+// TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND. For versions before 6, api/kafka
+// replaces both this code and STALE_MEMBER_EPOCH with ILLEGAL_GENERATION.
 type TxnCommitted struct {
 	*kmsg.TxnOffsetCommitResponse
 	Legacy LegacyCommit

@@ -25,10 +25,11 @@ type Marked struct{ ErrorCode int16 }
 // Entity implements Request.
 func (r Marker) Entity() (string, bool) { return "", false }
 
-// marker writes the control record that ends a transaction. It does this even if no offsets are pending in memory,
-// because a group that could not be loaded may have pending offsets in the log. marker refuses the markers of earlier
-// transactions, which it recognizes by their epoch. In transaction version 2 the right marker has a higher epoch than
-// the pending offsets (KIP-1228).
+// marker writes the control record that ends a transaction. It does this even if no offsets are pending in memory, because a
+// group that could not be loaded may have pending offsets in the log.
+//
+// It refuses the marker of an earlier transaction, which it recognizes by the epoch. In transaction version 2, the marker of the
+// current transaction has a higher epoch than the pending offsets (KIP-1228).
 func (m *Machine) marker(r Marker, out *output) Marked {
 	if pending := m.hard.Epoch(r.Producer); r.Epoch < pending || r.TransactionVersion >= 2 && r.Epoch == pending {
 		return Marked{invalidProducerEpoch}

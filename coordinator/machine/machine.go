@@ -140,7 +140,7 @@ type Cache interface {
 	TransientSizes() (unused, unstored int)
 	// EvictTransient is like Evict, but evicts only the entities that TransientSizes counts.
 	EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool)
-	// Evictions returns how many entities were evicted after a request had used them.
+	// Evictions returns how many entities were evicted. It does not count entities that no request had used.
 	Evictions() int64
 }
 
@@ -174,8 +174,8 @@ type Historian interface {
 // Admitter is a Machine whose entities may belong to the broker, and may have private records (package ownership). The
 // shard applies these records when it loads an entity.
 type Admitter[Req any] interface {
-	// Admit returns nil if Handle may decide on a request, and otherwise an error of ownership.State.Admit. The entity is
-	// in memory. Admit changes only soft state.
+	// Admit returns nil if the request may be passed to Handle. Otherwise it returns an error from ownership.State.Admit. The
+	// request's entity is in memory when Admit is called. Admit changes only soft state.
 	Admit(now time.Time, req Req) error
 	// Owns reports whether the machine currently coordinates an entity. That requires that the entity has members or records in
 	// Kafka's format, and is not moving to another owner. The entity need not be in memory. If the result is false, loading the

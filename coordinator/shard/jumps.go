@@ -6,9 +6,9 @@ import "time"
 // gradually.
 const minJump = time.Second
 
-// Jumps detects jumps of the wall clock. They happen when the clock is set, a virtual machine moves, or a laptop wakes
-// up. Sessions and rebalances measure the time that has passed, but records hold wall time. The zero value is ready to
-// use.
+// Jumps detects jumps of the wall clock. They happen when the clock is set, a virtual machine moves, or a laptop wakes up. They
+// matter because the timeouts of sessions and rebalances measure elapsed time, whereas records store wall time. The zero value is
+// ready to use.
 type Jumps struct {
 	begun     bool
 	wall      time.Time

@@ -216,10 +216,11 @@ type located[Rec any] struct {
 	rec Rec
 }
 
-// read reads an entity without the shard's lock. It regularly takes the lock for a short time and applies the records
-// that it has read, so that steps of other entities can run in between. It returns the records that are still to be
-// applied. Reading a large entity uses half of a core. More would delay the requests of all shards on machines with few
-// cores. An entity that is not stored can only have private records.
+// read reads an entity without the shard's lock, so that steps of other entities can run meanwhile. It regularly takes the lock
+// for a short time to apply the records that it has read. It returns the records that are still to be applied.
+//
+// While it reads a large entity, it limits itself to half of a core. Using more would delay the requests of all shards on
+// machines with few cores. If isStored is false, the entity can have only private records.
 func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool, prefixes [][]byte, buffer []located[Rec]) (recs []located[Rec], pending bool, err error) {
 	const batch, pauseAfter = 64, 1024
 	recs, read := buffer, 0

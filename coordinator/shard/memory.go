@@ -14,8 +14,8 @@ const maxTransient = 32 << 20
 // When the heap is nearly full, the limit for idle entities shrinks, but never below 1/minShare of its setting.
 const minShare = 8
 
-// Memory limits the memory of idle entities for all shards of a node. It lowers the limit while the rest of the heap leaves
-// too little room below Go's memory limit.
+// Memory limits the memory of idle entities for all shards of a node. It lowers this limit while the rest of the heap is so large
+// that the process comes too close to Go's memory limit.
 type Memory struct {
 	highest int64
 	limit   atomic.Int64

@@ -135,7 +135,8 @@ func (r *pageReader[Rec]) read() ([][]located[Rec], error) {
 	return found, r.addOrphans(found)
 }
 
-// addOrphans appends the private records of the entities that were found.
+// addOrphans loads the private records (kcoord's own records about an entity) of each entity that was found. It appends them to
+// that entity's element of found.
 func (r *pageReader[Rec]) addOrphans(found [][]located[Rec]) error {
 	var prefixes [][]byte
 	owners := map[string]int{} // by prefix

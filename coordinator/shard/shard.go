@@ -126,7 +126,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) Do(req Req, reply func(Resp, error)) {
 	_ = s.do(req, reply, false)
 }
 
-// Offer is like Do, but first asks the machine who owns the entity. If the broker does, reply gets
+// Offer is like Do, but first asks the machine whether kcoord or the broker owns the entity. If the broker owns it, reply gets
 // ownership.ErrAtBroker. If the request must wait, Offer returns ownership.ErrUnknown or ErrHeld, and does not call reply.
 func (s *Shard[Req, Rec, Resp, Eff]) Offer(req Req, reply func(Resp, error)) error {
 	return s.do(req, reply, true)
@@ -287,8 +287,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Waiting() (gated, parked int) {
 	return s.gated.len(), len(s.parked)
 }
 
-// finish ends a step: it applies and appends its records, and gates its replies and effects. in and reply are nil if
-// the step does not belong to a request.
+// finish ends a step. It applies and appends the step's records, and delays the replies and effects until the records are
+// durable. The arguments in and reply are nil if the step does not belong to a request.
 func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(Resp, error)) {
 	defer s.out.Reset()
 	if len(s.out.Records) > 0 {
@@ -336,8 +336,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	}
 }
 
-// write encodes, applies and appends the records of a step. If the records of a request exceed its limit, the machine
-// refuses it, and nothing is written.
+// write encodes, applies and appends the records of a step. If the records exceed the machine's size limit for the request, the
+// machine refuses the request, and nothing is written.
 func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 	limit := math.MaxInt
 	if in != nil {

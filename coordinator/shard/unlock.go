@@ -16,8 +16,8 @@ type progress struct {
 	failure       atomic.Pointer[error]
 }
 
-// report is the log's callback. It never waits for the shard's lock, because the callbacks of all shards share a
-// goroutine. If the lock is taken, unlock handles the report.
+// report is the log's callback. It never waits for the shard's lock, because the callbacks of all shards share a goroutine. If
+// another goroutine holds the lock, that goroutine handles the report when it calls unlock.
 func (s *Shard[Req, Rec, Resp, Eff]) report(p *progress, end storage.Offset, err error) {
 	if err != nil {
 		failure := err // a separate variable, so that only failures allocate
@@ -48,8 +48,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) notify() {
 	}
 }
 
-// unlock handles the log's latest report, releases the lock, and delivers all released replies and effects. If another
-// report arrives meanwhile, it starts again.
+// unlock handles the log's latest report, unlocks mu, and delivers the replies and effects in s.released. If another report
+// arrives meanwhile, it starts again.
 func (s *Shard[Req, Rec, Resp, Eff]) unlock() {
 	for {
 		if s.reported.Swap(false) && s.m != nil {

@@ -20,7 +20,7 @@ const (
 	// An id may write burstOfWrites routine events at once, and then one for each writeInterval.
 	burstOfWrites = 16
 	writeInterval = time.Minute
-	// maxCountDelay is the longest time between two records of a repeated event.
+	// maxCountDelay is the longest time for which an event that keeps repeating goes without a new record of its count.
 	maxCountDelay = time.Hour
 	// saveInterval is how often a shard tries again to write the history events that it has delayed to limit their rate.
 	saveInterval = 5 * time.Second

@@ -10,11 +10,13 @@ import (
 
 // In transaction version 1, a producer keeps its epoch after a transaction. If a write reaches the broker after the marker,
 // the broker opens another transaction, and the producer's next commit includes the record. So if a write may still arrive
-// when its transaction ends, the transaction's partitions are in doubt. The rule is the same for both owners of an id:
+// when its transaction ends, the transaction's partitions are in doubt. These rules apply whether kcoord or the broker owns
+// the transactional id:
 //
 //   - kcoord looks for an open record in such a partition before a transaction adds it. If there is none, the doubt ends.
-//   - It also looks at each sweep, until transaction.max.timeout.ms has passed. So consumers do not wait for an idle producer.
-//   - If a record is open, or kcoord may not look, the epoch ends: see epoch_over.go. Only then does an abort marker follow.
+//   - It also looks in each sweep, until transaction.max.timeout.ms has passed. So consumers do not wait for an idle producer.
+//   - If a record is open, or kcoord is not allowed to look, the producer's epoch ends: see epoch_over.go. kcoord sends an abort
+//     marker only after that.
 //
 // The marker has the record's own epoch, so a late copy of it cannot end a transaction of a later epoch. The producer must
 // not go on in the old epoch, because a late marker could abort its next transaction. And librdkafka and KafkaJS would give the late

@@ -1,7 +1,7 @@
 package txn
 
-// Pause keeps an id's producer from adding partitions, while an operator's marker for a hanging transaction is in
-// flight. Otherwise the marker could end the producer's next transaction. The response is a Result.
+// Pause keeps the producer of a transactional id from adding partitions. It is used while an operator's marker for a hanging
+// transaction is in flight. Otherwise the marker could end the producer's next transaction. The response is a Result.
 //
 // A pause is soft state. If the marker is still missing after a restart, the node retires the producer id.
 type Pause struct {

@@ -1,7 +1,7 @@
 package txn
 
-// refusal returns a response with an error code, for requests with an empty id and for quarantined ids. Clients of
-// quarantined ids must retry, because the state of their transaction is unknown.
+// refusal returns an error response to a request whose transactional id is empty or quarantined. If the id is quarantined, the
+// client must retry, because the state of its transaction is unknown.
 func (m *Machine) refusal(e *entry, req Request, code int16) Response {
 	r, isExplain := req.(Explain)
 	switch {

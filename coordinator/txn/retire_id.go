@@ -31,7 +31,8 @@ type RetireID struct {
 // remains even if a restore loses kcoord's own record of the retirement.
 const RetiredTimeout = time.Millisecond
 
-// ListUses returns when each readable id was last used, without loading it. The response is a Uses.
+// ListUses is a request for the time of the last use of each transactional id whose record is readable. It loads no id into
+// memory. The response is a Uses.
 type ListUses struct{}
 
 // Uses is the response to ListUses.

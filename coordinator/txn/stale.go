@@ -1,16 +1,16 @@
 package txn
 
-// Late requests are a problem of transaction version 1. A producer's request times out, and the producer continues with
-// the same epoch over a new connection. If the first request still arrives, it looks like a request of the next
-// transaction. In version 2 each transaction has its own epoch. In version 1 only the connection shows that a request
-// is late: a producer sends all requests of a kind over one connection. Once it has used a newer connection, requests
-// on older ones are late.
+// Late requests are a problem of transaction version 1. A producer's request times out, and the producer continues with the same
+// epoch over a new connection. If the first request still arrives, it looks like a request of the next transaction. In version 2
+// each transaction has its own epoch. In version 1 only the connection shows that a request is late: a producer sends all
+// requests of a kind over one connection. Once it has used a newer connection, requests on older ones are late.
 //
-// The latest connection is soft state. A restart loses it, but also closes all connections. An election does not close
-// them, so the leader refuses connections from before its term. The producer then repeats the request over a new one.
+// A producer's latest connection is kept only in memory. A restart loses this state, but also closes all connections. An election
+// does not close them, so the leader refuses connections from before its term. The producer then repeats the request over a new
+// one.
 //
-// Some libraries share a pool of connections, or repeat no request. So api/kafka names the connection only for libraries that
-// are known to survive this guard. The requests of other clients are never late, as in Kafka.
+// Some libraries share a pool of connections, or never retry a request. So api/kafka passes the connection to this package only
+// for libraries that are known to work with this check. The requests of other clients never count as late, as in Kafka.
 
 // checkControl stores the connection of a control request (AddPartitionsToTxn, AddOffsetsToTxn, EndTxn), unless the
 // request is late. It ignores requests of fenced producers.

@@ -7,8 +7,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// Check checks whether a transaction has timed out, or whether its id has expired. If the id of a timer is not in
-// memory, the timer emits a Check as an effect. The node then sends it back as a request. The response is a Result.
+// Check is a request to check whether a transaction has timed out, or whether its transactional id has expired. If a timer fires
+// for an id that is not in memory, the timer emits a Check as an effect. The node then sends the Check back as a request. The
+// response is a Result.
 type Check struct{ TransactionalID string }
 
 // Entity is part of Request.

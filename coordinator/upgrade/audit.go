@@ -65,7 +65,8 @@ func noteLevels(before, afterUndo metadataversion.Levels) (note string) {
 	return note
 }
 
-// undoFeatures returns the commands that reset features. Only Kafka's tool can change a feature and keep the version.
+// undoFeatures returns the commands that set the features back to their earlier levels. They use kafka-features, because only
+// that tool can change a feature without changing the version.
 func undoFeatures(from, to Finalized) string {
 	var commands []string
 	var warning string

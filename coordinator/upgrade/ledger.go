@@ -232,7 +232,7 @@ func (l *ledger) write(closing context.Context, b storage.Backend) error {
 	return nil
 }
 
-// Restored returns where the logs of transactional ids ended when the store was last restored from a backup.
+// Restored returns, for each shard of transactional ids, the end of its log at the latest restore from a backup.
 func (v *Versions) Restored() map[storage.ShardID]storage.Offset {
 	v.mu.Lock()
 	defer v.mu.Unlock()

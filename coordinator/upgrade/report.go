@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// loss is a line of a report: a record that loses something.
+// loss is one line of a report. It describes a record that loses data in the rewrite.
 type loss struct {
 	Log       string          `json:"log"`
 	Partition int32           `json:"partition"`
@@ -66,10 +66,12 @@ type report struct {
 	buf   bytes.Buffer
 }
 
-// openReport opens the report of a rewrite, and continues it if it exists. It counts the losses in r again, because the
-// ledger may lack the last ones. An incomplete line, which a crash may have left, is overwritten later.
+// openReport opens the report of a rewrite. If the file exists, new lines are added to it. openReport recounts the losses from
+// the file and updates r, because the counts in the ledger may lack the latest losses. An incomplete line, which a crash may have
+// left, is overwritten later.
 //
-// In a quorum, each leader writes its own file. The ledger counts the losses of all leaders, so its counts never shrink.
+// In a quorum, each leader writes its own file, but the ledger counts the losses of all leaders. So recounting never lowers a
+// count.
 func openReport(r *Rewrite, shards []*Shard) (*report, error) {
 	out := &report{path: r.Report, reported: map[place]bool{}}
 	if r.Lost == nil {
@@ -159,7 +161,7 @@ func (r *report) forget(shard storage.ShardID, replaced []machine.Replacement) {
 	}
 }
 
-// forgetShard is called for a shard that is finished.
+// forgetShard forgets which records of a shard the report lists. It is called when the rewrite of the shard is finished.
 func (r *report) forgetShard(shard storage.ShardID) {
 	maps.DeleteFunc(r.reported, func(p place, _ bool) bool { return p.shard == shard })
 }
@@ -195,7 +197,7 @@ func (r *report) write() error {
 	return nil
 }
 
-// close removes an incomplete line from the end of the file and closes it.
+// close closes the file, after it has removed any incomplete line from the end.
 func (r *report) close() {
 	if r.f != nil {
 		_ = r.f.Truncate(r.size) // if it fails, the next process overwrites the line

@@ -66,7 +66,8 @@ func (w *rewriter) rewriteShard(s *Shard) (finished bool, err error) {
 	return true, w.v.storeRewrite(w.progress, false)
 }
 
-// maxPasses limits the passes of one attempt. Records that clients replace during a pass need another pass.
+// maxPasses limits the passes through a shard in one attempt to rewrite it. Another pass is necessary if clients replace records
+// during a pass.
 const maxPasses = 3
 
 // This method goes through a shard until there is nothing left to rewrite. Then it removes the obsolete records from

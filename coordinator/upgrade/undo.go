@@ -25,11 +25,11 @@ type stoppedLog interface {
 	DurableEnd(storage.ShardID) (storage.Offset, error)
 }
 
-// Undo returns a log to the version of its checkpoint, and puts back the data that downgrades have removed since. All
-// other changes stay. The argument shards lists the checkpoint's shards of groups and transactional ids.
+// Undo sets the current log back to the version of the checkpoint, and puts back the data that downgrades have removed since the
+// checkpoint. All other changes stay. The argument shards lists the checkpoint's shards of groups and transactional ids.
 //
-// If hasOldTxns is true, deleted transactional ids have returned, and the log must be treated as a restored one. Undo is
-// not atomic, so current must be a copy.
+// If hasOldTxns is true, Undo has put back deleted transactional ids, and the caller must treat the log as a restored one. Undo
+// is not atomic, so pass a copy of the log as current.
 func Undo(current, checkpoint stoppedLog, index storage.Index, shards map[storage.ShardID]metadataversion.Log) (hasOldTxns bool, err error) {
 	now, nowErr := readLedger(current)
 	before, err := readLedger(checkpoint)
@@ -124,7 +124,7 @@ func (s shardRecords) continues(earlier shardRecords) bool {
 	return s.end >= earlier.end
 }
 
-// lostRecords returns the checkpoint's records that only a downgrade has changed or deleted.
+// lostRecords returns the checkpoint's records that a downgrade has changed or deleted, and that nothing else has changed.
 func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []storage.Record, err error) {
 	now, nowErr := readShard(u.current, id)
 	before, err := readShard(u.checkpoint, id)

@@ -18,8 +18,8 @@ type Options struct {
 	Log     zerolog.Logger
 	// Checkpoint copies the backend into a folder and returns the size of the copy.
 	Checkpoint func(dir string) (bytes int64, err error)
-	// Folder receives the checkpoints, and reports of what downgrades lose. A lossy downgrade needs both Checkpoint and
-	// Folder.
+	// Folder is the folder for checkpoints, and for the reports that list the data lost in downgrades. A lossy downgrade needs
+	// both Checkpoint and Folder.
 	Folder string
 	// CheckVersion returns an error if a node of the quorum does not know the target. It may be nil.
 	CheckVersion func(metadataversion.Target) error
@@ -105,7 +105,7 @@ func (v *Versions) Close() {
 	v.rewriting.Wait()
 }
 
-// term is a backend that ends when its node no longer leads the quorum.
+// term is implemented by a backend that works only while its node leads the quorum.
 type term interface{ Err() error }
 
 func (v *Versions) isClosing() bool {
@@ -116,8 +116,8 @@ func (v *Versions) isClosing() bool {
 // Finalized returns the version in which records are written now.
 func (v *Versions) Finalized() Finalized { return *v.finalized.Load() }
 
-// finalize stores the version of a change, and the rewrite that the change needs, if any. Then shards use the version,
-// and the rewrite starts.
+// finalize stores the target version of a change, together with the rewrite r if the change needs one. Then it switches the
+// shards to that version, and starts the rewrite.
 func (v *Versions) finalize(c Change, r *Rewrite) error {
 	v.mu.Lock()
 	before := v.Finalized()

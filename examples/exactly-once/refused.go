@@ -63,7 +63,7 @@ type instance struct {
 }
 
 func newInstance(broker, id string, options ...kgo.Opt) (*instance, error) {
-	// sendOffset builds the requests of Kafka 3.9, which newer brokers also accept.
+	// Use the request versions of Kafka 3.9, because sendOffset builds its requests for them. Newer brokers accept them too.
 	options = append(options, kgo.SeedBrokers(broker), kgo.ClientID(id), kgo.TransactionalID(id), kgo.MaxVersions(kversion.V3_9_0()))
 	client, err := kgo.NewClient(options...)
 	return &instance{Client: client, id: id}, err

@@ -80,7 +80,8 @@ func (c *Client) Leader(ctx context.Context, topic string, partition int32, req 
 	})
 }
 
-// CurrentLeaderEpoch returns that field of a request that reads one partition. It returns nil for other APIs.
+// CurrentLeaderEpoch returns a pointer to the field CurrentLeaderEpoch of a request that reads one partition. It returns nil for
+// other APIs.
 func CurrentLeaderEpoch(req kmsg.Request) *int32 {
 	switch req := req.(type) {
 	case *kmsg.FetchRequest:
@@ -270,7 +271,8 @@ func (c *Client) send(ctx context.Context, node int32, req kmsg.Request, failure
 	return resp, nil
 }
 
-// findError looks for errors in all fields ErrorCode of a response, because each API has them in other places.
+// findError searches a response for one of the given errors. It checks every field named ErrorCode, because the place of these
+// fields differs from API to API.
 func findError(v reflect.Value, among []*kerr.Error) *kerr.Error {
 	for i := range v.NumField() {
 		switch f := v.Field(i); {

@@ -32,7 +32,7 @@ func DescribeGroup(ctx context.Context, b Brokers, id string) (Description, erro
 
 var errUndescribed = errors.New("the broker has the group, but does not describe it: try again, because its type may just have changed")
 
-// describeFully fails unless the group is missing, or its type and members are known.
+// describeFully describes a group. It fails if the group exists but its type or its members are unknown.
 func describeFully(ctx context.Context, b Brokers, id string) (Presence, error) {
 	p, err := PresenceOf(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, Query{Depth: AllMembers})
 	switch {
@@ -53,8 +53,8 @@ type describedGroup struct {
 	message  *string
 }
 
-// isShown reports whether the group exists with the requested type. Before Kafka 4.0, DescribeGroups has no error for a
-// missing group, and calls it Dead.
+// isShown reports whether the group exists with the requested type. Before Kafka 4.0, DescribeGroups reports a missing group with
+// the state Dead instead of an error.
 func (d describedGroup) isShown() bool { return d.code == 0 && d.State != "Dead" }
 
 func (d describedGroup) hasMessage(suffix string) bool {

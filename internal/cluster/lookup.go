@@ -43,7 +43,7 @@ func LookUp(ctx context.Context, broker kmsg.Requestor, kind entity.Kind, ids []
 	return found, nil
 }
 
-// describeGroups asks a coordinator whether it has groups of any type.
+// describeGroups asks a coordinator which of the groups it has. It finds groups of any type.
 func describeGroups(ctx context.Context, broker kmsg.Requestor, ids []string) (map[string]Finding, error) {
 	all, err := Presences(ctx, broker, ids, Query{Depth: ClassicMembers})
 	if err != nil {
@@ -56,7 +56,7 @@ func describeGroups(ctx context.Context, broker kmsg.Requestor, ids []string) (m
 	return found, nil
 }
 
-// describeTxns asks a coordinator whether it has transactional ids.
+// describeTxns asks a coordinator which of the given transactional ids it has.
 func describeTxns(ctx context.Context, broker kmsg.Requestor, ids []string) (map[string]Finding, error) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = ids

@@ -100,8 +100,8 @@ func consumerMembership(from *kmsg.ConsumerGroupDescribeResponseGroup) Membershi
 	return g
 }
 
-// streamsMembership lets each member subscribe to all source topics of the topology. A task reads one partition of each
-// source topic of its subtopology.
+// streamsMembership converts the description of a streams group. It treats each member as a subscriber of all source topics of
+// the topology. A task reads one partition of each source topic of its subtopology.
 func streamsMembership(from *kmsg.StreamsGroupDescribeResponseGroup) Membership {
 	g := Membership{State: from.State, ProtocolType: "streams", Generation: from.Epoch}
 	var all []string

@@ -40,7 +40,7 @@ type Stability bool
 const (
 	// IgnorePending returns the offsets from before the transaction.
 	IgnorePending Stability = false
-	// RequireStable fails with kerr.UnstableOffsetCommit if the transaction would replace an offset.
+	// RequireStable makes the fetch fail with kerr.UnstableOffsetCommit if the open transaction would replace an offset.
 	RequireStable Stability = true
 )
 

@@ -78,8 +78,8 @@ type Query struct {
 	Depth Depth
 	// WithRights asks for the account's rights on classic groups and consumer groups.
 	WithRights bool
-	// ProbesConsumers selects the groups for which the caller needs LacksConsumers. It gets the result of the first request,
-	// and may be nil.
+	// ProbesConsumers selects the groups for which the caller needs Presence.LacksConsumers. Its argument p is the result of the
+	// first request. The field may be nil.
 	ProbesConsumers func(id string, p Presence) bool
 }
 
@@ -148,7 +148,7 @@ func (p *Presence) apply(groupType string, answer describedGroup) {
 		*p = answer.Presence
 	case code == 0, code == kerr.InvalidGroupID.Code: // only a classic group can have the empty name
 	case code == kerr.GroupIDNotFound.Code:
-		// Only the message tells a missing group from one of another type.
+		// Only the error message distinguishes a missing group from a group of another type.
 		if answer.hasMessage(" is not a classic group.") {
 			p.Type = OtherGroup
 		}

@@ -52,7 +52,8 @@ type RestartRisks struct {
 	AtMinISR, UnknownMinISR []entity.TopicPartition
 }
 
-// ReadReplicas asks all brokers, because a fenced broker keeps answering from its old metadata.
+// ReadReplicas returns the state of the cluster's replicas. It asks all brokers, because a single one might be fenced, and would
+// then answer from its old metadata.
 func ReadReplicas(ctx context.Context, s Sender) (r Replicas, err error) {
 	live, err := LiveBrokers(ctx, Broker(s, AnyBroker))
 	if err != nil {

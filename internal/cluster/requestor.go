@@ -18,7 +18,7 @@ func (f RequestorFunc) Request(ctx context.Context, req kmsg.Request) (kmsg.Resp
 	return f(ctx, req)
 }
 
-// Broker sends each request once to a broker, or to AnyBroker.
+// Broker returns a requestor that sends each request to the given node, without retries. The node may be AnyBroker.
 func Broker(s Sender, node int32) RequestorFunc {
 	return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) { return s.Send(ctx, node, req) }
 }

@@ -18,8 +18,8 @@ const ClientID = "kcoord-to-broker"
 
 // Sender sends requests to the brokers with kcoord's account. It is safe for concurrent use.
 type Sender interface {
-	// Send sends a request once. It sets the highest version that the broker supports. A version above 0 in the request
-	// is an upper limit. If the broker lacks the API, the error wraps ErrUnsupported. After any other error but a
+	// Send sends a request once, in the highest version that the broker supports. If the request already has a version above 0,
+	// that is the upper limit. If the broker lacks the API, the error wraps ErrUnsupported. If the error is neither that nor a
 	// NotSent, the broker may still handle the request.
 	Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
 }

@@ -25,8 +25,8 @@ const (
 // Forever replaces a retention time that is unlimited, or longer than a century.
 const Forever = 100 * 365 * 24 * time.Hour
 
-// KnownSettings has some settings of a broker or a topic. If Err is nil, they are no older than the caller accepts.
-// Otherwise the broker has refused to show them, or they are unknown.
+// KnownSettings contains some settings of a broker or a topic. If Err is nil, the settings are within the maximum age that the
+// caller accepts. Otherwise the broker has refused to show them, or they are unknown.
 type KnownSettings struct {
 	// Values is shared, and must not be changed. It omits the settings that the broker lacks. If Err is set, it has the last
 	// known values, or is nil.
@@ -36,13 +36,13 @@ type KnownSettings struct {
 	IsRefused bool
 }
 
-// OffsetsRetention returns how long a broker keeps the offsets of an idle group, or 0 if Values does not tell.
+// OffsetsRetention returns how long a broker keeps the offsets of an idle group, or 0 if Values lacks this information.
 func (k KnownSettings) OffsetsRetention() time.Duration {
 	return k.retention(OffsetsRetentionKey, time.Minute)
 }
 
-// RecordRetention returns how long a topic keeps its records, or 0 if Values does not tell. It needs RecordRetentionKey
-// and CleanupPolicyKey.
+// RecordRetention returns how long a topic keeps its records, or 0 if Values lacks this information. It reads RecordRetentionKey
+// and CleanupPolicyKey from Values.
 func (k KnownSettings) RecordRetention() time.Duration {
 	if policy := k.Values[CleanupPolicyKey]; policy != "" && !strings.Contains(policy, "delete") {
 		return Forever

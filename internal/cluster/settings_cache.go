@@ -15,8 +15,9 @@ const maxCachedSettings = 1 << 14
 
 // SettingsCache keeps the settings of brokers and topics. Its zero value is ready, and it is safe for concurrent use.
 //
-// Each call names the age that it accepts. With the age 0, it always sends its own request. The cache also keeps refusals,
-// because brokers log each denied request. Calls share an entry only if they ask for the same list of names.
+// Each call passes maxAge, the highest age of a cached entry that it accepts. If maxAge is 0, the call always sends its own
+// request. The cache also keeps refusals, because brokers log each denied request. Calls share an entry only if they ask for the
+// same list of setting names.
 type SettingsCache struct {
 	// RetryAfter limits how long the cache keeps a failure that is not a refusal. With 0, the next call asks again.
 	RetryAfter time.Duration
@@ -41,16 +42,16 @@ type settingsEntry struct {
 
 type settingsEntries map[settingsKey]settingsEntry
 
-// OfBroker returns some settings of a broker, or of AnyBroker. Equal calls at the same time share a request, unless maxAge
-// is 0. To use a kgo client or another kmsg.Requestor, pass Through(client).
+// OfBroker returns the named settings of the broker node, which may be AnyBroker. Concurrent calls for the same broker and names
+// share one request, unless maxAge is 0. To use a kgo client or another kmsg.Requestor, pass Through(client).
 func (c *SettingsCache) OfBroker(ctx context.Context, s Sender, node int32, maxAge time.Duration, names ...string) KnownSettings {
 	return c.OfBrokers(ctx, s, []int32{node}, maxAge, names...)[0]
 }
 
-// OfBrokers is like OfBroker for several brokers. The results have the order of nodes.
+// OfBrokers is like OfBroker for several brokers. The results are in the same order as the argument nodes.
 //
 // It renews all entries together, and counts their age from the last response. Otherwise the entry of one slow broker would
-// expire during the wait for another one, and each call would wait.
+// expire while OfBrokers waits for another slow broker, and every call would have to wait.
 func (c *SettingsCache) OfBrokers(ctx context.Context, s Sender, nodes []int32, maxAge time.Duration, names ...string) []KnownSettings {
 	joined := strings.Join(names, ",")
 	if maxAge > 0 {

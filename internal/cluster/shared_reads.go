@@ -106,7 +106,8 @@ func pickerOf(resp kmsg.Response, version int16) picker {
 	return nil
 }
 
-// pickFrom returns the picker for a response. The function listOf returns its field with the answers.
+// pickFrom returns a picker that selects answers from resp by name. The function listOf returns the field of a response that
+// contains the answers.
 func pickFrom[Response, Answer any](resp *Response, listOf func(*Response) *[]Answer, nameOf func(*Answer) string) picker {
 	all := *listOf(resp)
 	byName := make(map[string]*Answer, len(all))

@@ -13,7 +13,8 @@ import (
 // firstListByType is the first version of ListGroups that filters by type.
 const firstListByType = 5
 
-// ListShareGroups returns ErrUnsupported if a broker is too old for the filter, and has listed all groups instead.
+// ListShareGroups lists the share groups of all brokers. It returns ErrUnsupported if a broker is too old to filter by group
+// type, because such a broker lists all groups instead.
 func ListShareGroups(ctx context.Context, b Brokers) ([]*Group, error) {
 	req := &kmsg.ListGroupsRequest{TypesFilter: []string{ShareGroup}}
 	var all []*Group

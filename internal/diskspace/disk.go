@@ -19,8 +19,8 @@ const (
 
 // Volume is a file system with the file that holds the reserve.
 type Volume interface {
-	// Measure returns the size of the file system, its free space, and the size of the file. The size of the file system
-	// is 0 if it is unknown.
+	// Measure returns the size of the file system, its free space, and the size of the file that holds the reserve. total is 0 if
+	// the size of the file system is unknown.
 	Measure() (total, free, held int64)
 	// Hold changes the size of the file.
 	Hold(bytes int64) error
@@ -84,7 +84,7 @@ func (d *Disk) Level() Level {
 	return max(d.usage.Load().Level, Level(d.quorum.Load()))
 }
 
-// WouldBeShort reports whether Level is at least Short, or would be so after some more bytes. The Disk may be nil.
+// WouldBeShort reports whether Level is at least Short now, or would be after writing this many more bytes. The Disk may be nil.
 func (d *Disk) WouldBeShort(bytes int64) bool {
 	return d != nil && (d.Level() >= Short || d.Usage().Free-bytes < reserveUnits*d.unit)
 }
@@ -92,7 +92,7 @@ func (d *Disk) WouldBeShort(bytes int64) bool {
 // IsBlocked reports whether this node's own disk accepts no writes. The Disk may be nil.
 func (d *Disk) IsBlocked() bool { return d.Usage().Level >= Blocked }
 
-// WasBlocked reports whether Level is Blocked, or was so within a time. The Disk may be nil.
+// WasBlocked reports whether Level is Blocked now, or was Blocked less than the given duration ago. The Disk may be nil.
 func (d *Disk) WasBlocked(within time.Duration) bool {
 	if d == nil {
 		return false
@@ -109,8 +109,8 @@ func (d *Disk) noteBlock() {
 	}
 }
 
-// RunUnlessBlocked waits for a function that writes, and returns its error. It returns false as soon as a write
-// waits for space, and the function keeps running. The Disk may be nil.
+// RunUnlessBlocked runs a function that writes to the disk, and returns true and the function's error. But as soon as a write has
+// to wait for space, it returns false, and the function keeps running in the background. The Disk may be nil.
 func (d *Disk) RunUnlessBlocked(run func() error) (isDone bool, err error) {
 	done := make(chan error, 1)
 	go func() { done <- run() }()
@@ -134,7 +134,8 @@ func (d *Disk) SetQuorum(l Level) {
 	}
 }
 
-// SetBacklog sets how much the next compaction may have to write. Commits stop earlier if the reserve is too small for that.
+// SetBacklog sets how many bytes the next compaction may have to write. If the reserve is too small for them, the disk counts as
+// Full earlier, which stops commits.
 func (d *Disk) SetBacklog(bytes int64) { d.backlog.Store(bytes) }
 
 // Run keeps the measurement and the reserve up to date until stop is closed.
@@ -275,15 +276,15 @@ func borrow(v Volume, size int, keep int64, write func() error) error {
 // Written returns the sum of the sizes of all writes.
 func (d *Disk) Written() int64 { return d.written.Load() }
 
-// Reclaim runs a function that returns the space of deleted records.
+// Reclaim runs a function that frees the disk space of deleted records.
 func (d *Disk) Reclaim(reclaim func() error) error {
 	d.isReclaiming.Store(true)
 	defer d.isReclaiming.Store(false)
 	return reclaim()
 }
 
-// PaceDeletion slows deletions down to the speed of Reclaim, because they take space before they free any. It waits for
-// up to a second. The Disk may be nil.
+// PaceDeletion delays a deletion by up to a second while space is scarce and Reclaim is running. This keeps deletions from
+// outpacing Reclaim, because a deletion takes space before it frees any. The Disk may be nil.
 func (d *Disk) PaceDeletion() {
 	for range 50 {
 		if d.Usage().Level < Scarce || !d.isReclaiming.Load() {

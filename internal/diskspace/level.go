@@ -14,14 +14,14 @@ const (
 	Exhausted       // a follower stores no more entries
 	Blocked         // nothing can be written, so timers wait, and deletions are refused too
 
-	// Never is above all levels that a disk can have.
+	// Never is a level that no disk reaches. It is higher than all the others.
 	Never
 )
 
 const (
 	minUnit, maxUnit = 256 << 10, 16 << 20
 	reserveUnits     = 16
-	// maxLow keeps a large disk from warning long before there is a reason.
+	// maxLow caps the free space below which a disk is Low. Otherwise a large disk would cause a warning far too early.
 	maxLow = 5 << 30
 )
 

@@ -31,8 +31,8 @@ var handler atomic.Pointer[Handler]
 // SetHandler turns recovery on, or off with nil.
 func SetHandler(h *Handler) { handler.Store(h) }
 
-// Catch runs f, and returns ErrRecovered if f panics. It ends the process if the panic interrupts the coordinator or
-// storage. The function f must release its locks and reservations with defer. Without a panic, Catch does not allocate.
+// Catch runs f, and returns ErrRecovered if f panics. But if the panic interrupts code of the coordinator or of storage, Catch
+// ends the process. f must release its locks and reservations with defer. Catch allocates only after a panic.
 func Catch(f func()) (err error) {
 	defer recoverTo(&err)
 	f()
@@ -54,8 +54,8 @@ func recoverTo(err *error) {
 	}
 }
 
-// Exit ends the process if the function that has deferred it panics. Functions that were deferred earlier do not run, so
-// they can neither release a lock nor wait for it.
+// Exit is for use with defer. It ends the process if the surrounding function panics. Calls that were deferred before Exit do not
+// run then, so they can neither release a lock nor wait for one.
 func Exit() {
 	if h := handler.Load(); h != nil {
 		if value := recover(); value != nil {

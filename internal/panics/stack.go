@@ -56,7 +56,7 @@ func interruptsState(frames []runtime.Frame) bool {
 	return slices.ContainsFunc(frames, func(f runtime.Frame) bool { return isIn(f, stateful) && !isIn(f, helpers) && !isIn(f, extras) })
 }
 
-// isIn reports whether a frame belongs to one of some folders.
+// isIn reports whether a frame's function is in one of the named folders of the module, or in a folder below it.
 func isIn(f runtime.Frame, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		rest, isBelow := strings.CutPrefix(f.Function, module+name)

@@ -15,7 +15,7 @@ const (
 	// foldsPerSize is how many characters of a range add 1 to a pattern's estimated size if case is ignored. Compiling must look
 	// up the other cases of each character.
 	foldsPerSize = 16
-	// maxFolded is above all characters that have a case.
+	// maxFolded is higher than the code point of any character that has upper and lower case.
 	maxFolded = 0x1ffff
 )
 
@@ -91,7 +91,8 @@ func (p *parser) classItem(fold bool) (text string, size int) {
 	return literal(low) + "-" + literal(high), size
 }
 
-// escapedClass translates a class such as \d or \p{Greek}, for use within brackets. The text is empty if none follows.
+// escapedClass translates a class such as \d or \p{Greek}, for use within brackets. It returns an empty text if the rest of the
+// pattern does not begin with such a class.
 func (p *parser) escapedClass(fold bool) (text string, size int) {
 	if len(p.rest) < 2 || p.rest[0] != '\\' || !strings.Contains("dDsSwWpP", p.rest[1:2]) {
 		return "", 0

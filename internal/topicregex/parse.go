@@ -45,7 +45,7 @@ var (
 	nameSyntax  = regexp.MustCompile(`^\?P?<(\w+)>`)
 )
 
-// flags are the flags that decide whether a name matches. Greediness does not.
+// flags are the flags of a pattern that affect whether a name matches. Greediness has no such effect, so it is left out.
 type flags struct{ fold, multiline, dotAll bool }
 
 // operand describes the last item in the translated pattern. A repetition operator that follows applies to this item.
@@ -56,7 +56,8 @@ type operand struct {
 	isRepeated bool
 }
 
-// parser translates a pattern. It writes flags into each operand, so that the text of an operand can be copied.
+// parser translates a pattern to Go's syntax. It repeats the active flags inside each operand, so that an operand's text keeps
+// its meaning when it is copied.
 type parser struct {
 	rest  string
 	out   []byte
@@ -148,7 +149,8 @@ func (p *parser) alternatives(f flags, depth int) (count int) {
 	return count
 }
 
-// groupFlags reads what follows an opening parenthesis. It returns the flags from here on, and whether a group opens.
+// groupFlags parses the text after an opening parenthesis. It returns the flags that apply from here on. opens is true if the
+// parenthesis opens a group, and false if it only sets flags, as in (?i).
 func (p *parser) groupFlags(f flags) (_ flags, opens bool) {
 	if !strings.HasPrefix(p.rest, "?") {
 		return f, true

@@ -35,7 +35,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("SubscribedTopicRegex `%s` is not a valid regular expression: %s.", pattern, e.Description)
 }
 
-// Check returns the error of Compile without building the program, which is most of the work.
+// Check returns the error that Compile would return. It does not build the program, so it saves most of Compile's work.
 func Check(pattern string) error {
 	_, err := translate(pattern)
 	return err

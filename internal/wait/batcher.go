@@ -40,8 +40,8 @@ type batch[In, Out any] struct {
 	hasResult bool
 }
 
-// Do adds an input to the next batch, and returns the batch's result. The first caller of a batch runs its own function
-// for all of them. The second result is false if that function has panicked.
+// Do adds an input to the next batch, and returns the batch's result. Only the function run of the batch's first caller is
+// called, with the inputs of all callers. The second result is false if that function has panicked.
 func (b *Batcher[In, Out]) Do(in In, run func([]In) Out) (_ Out, ok bool) {
 	b.mu.Lock()
 	own, gather := b.join(in)
@@ -54,8 +54,9 @@ func (b *Batcher[In, Out]) Do(in In, run func([]In) Out) (_ Out, ok bool) {
 	return own.out, own.hasResult
 }
 
-// Await is like Do, but a caller leaves when its context ends. The context of run ends when all callers have left. The function
-// must not panic, because it may have its own goroutine. Use either Do or Await on one Batcher.
+// Await is like Do, but stops waiting when the caller's context ends. The context passed to run ends when all callers have
+// stopped waiting. run must not panic, because it may be called in its own goroutine. Do not use both Do and Await on the same
+// Batcher.
 func (b *Batcher[In, Out]) Await(ctx context.Context, in In, run func(context.Context, []In) Out) (none Out, _ error) {
 	b.mu.Lock()
 	own, gather := b.join(in)

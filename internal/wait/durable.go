@@ -35,9 +35,11 @@ func (d *Durable[Offset]) Report(end Offset, err error) {
 	Signal(d.changed)
 }
 
-// Await waits until the log has reported that all records below end are durable. A later failure, such as the end of a term,
-// does not change that. After an error, the records may or may not be written. Only one goroutine may wait at a time.
-// If ctx never ends, do not open the shard again or close the backend meanwhile, because that ends the reports.
+// Await waits until the log has reported that all records below end are durable. Once that is reported, Await returns nil even if
+// a failure follows, such as the end of a term. If Await returns an error, the records may or may not be written. Only one
+// goroutine may wait at a time.
+//
+// Opening the shard again or closing the backend stops the log's reports. So do neither during a call whose ctx never ends.
 func (d *Durable[Offset]) Await(ctx context.Context, end Offset) error {
 	for {
 		d.mu.Lock()
@@ -63,8 +65,8 @@ type appender[Offset, Record any] interface {
 	Append([]Record) error
 }
 
-// Store appends steps to a log that no state machine runs, and waits until they are durable. No step may be empty.
-// The argument open is storage.Backend's method Open. Store opens the log each time, because that recovers it after a
+// Store appends steps to a log and waits until they are durable. It is for logs that have no state machine. No step may be empty.
+// The argument open is storage.Backend's method Open. Store opens the log on each call, because opening recovers the log after a
 // failed write.
 func Store[Shard, Record any, Offset ~int64, Log appender[Offset, Record]](
 	ctx context.Context, open func(Shard, func(Offset, error)) (Log, error), shard Shard, steps ...[]Record,

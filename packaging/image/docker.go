@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
-// Docker has two image stores. That of containerd takes an image's name from an annotation. The classic one ignores the
-// OCI index, and reads the file manifest.json.
+// Docker has two image stores. The containerd store takes an image's name from an annotation. The classic store ignores the OCI
+// index, and reads the file manifest.json.
 const (
 	tagAnnotation        = "org.opencontainers.image.ref.name"
 	containerdAnnotation = "io.containerd.image.name"

@@ -19,8 +19,8 @@ type model struct {
 	// cleaned holds the records that a cleaning removed. A crash may bring them back. The field all contains every
 	// appended record that no crash has removed.
 	cleaned, all []storage.Located
-	// durableEnd is the offset up to which the log is known to be durable. The field steps holds the end offsets of the
-	// steps after it.
+	// durableEnd is the offset up to which the log is known to be durable. The field steps contains the end offset of each step
+	// that comes after durableEnd.
 	durableEnd storage.Offset
 	steps      []storage.Offset
 }

@@ -37,7 +37,8 @@ type step struct {
 	end     storage.Offset
 	err     error // nil unless the append fails
 	written bool  // the records are in the log although the append fails
-	// confirmed is only set in a step without records that stands for a call of Confirm.
+	// confirmed is the callback that was passed to Confirm. It is set only in a step that Confirm has added, which has no
+	// records.
 	confirmed func()
 }
 
@@ -233,7 +234,7 @@ func (s *shard) durableRecs() []storage.Located {
 	return s.recs[:n]
 }
 
-// search returns the index of the first record from an offset on, and whether it has exactly this offset.
+// search returns the index of the first record at or after an offset, and whether that record has exactly this offset.
 func (s *shard) search(at storage.Offset) (int, bool) {
 	return slices.BinarySearchFunc(s.recs, at, func(r storage.Located, o storage.Offset) int { return cmp.Compare(r.Offset, o) })
 }

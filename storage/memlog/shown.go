@@ -15,7 +15,7 @@ type shown struct {
 	replayed int // number of records
 }
 
-// latest is the latest record of a key, without its transaction.
+// latest is the latest record of a key. The record no longer belongs to a transaction, even if it was written in one.
 type latest struct {
 	storage.Located
 	// commit is the offset of the control record that committed the record, or -1 if the record was not in a

@@ -95,14 +95,15 @@ func (b *Backend) cleanLoop() {
 	}
 }
 
-// clean deletes superseded records from the log, below the fold position. A record is live if a row of the key table
-// has its offset. A control record is live if a row depends on it. Tombstones expire after Options.TombstoneRetention,
-// or at once if their key is disposable or the function forget returns true for it. This function may be nil. For an
-// expired tombstone, the row is deleted first. Its record in the log is then deleted like a superseded one.
+// clean deletes the superseded records below the fold position from the log. A record is live if a row of the key table has its
+// offset. A control record is live if a row depends on it.
 //
-// A cleaning writes several pebble batches, from the start of the log to its end. So a tombstone never disappears
-// before the records that it deletes, even after a crash. In the same way, an abort marker never disappears before the
-// aborted records.
+// A tombstone expires after Options.TombstoneRetention. It expires at once if its key is disposable, or if forget returns true
+// for the key. The argument forget may be nil. The row of an expired tombstone is deleted first. Its record in the log is then
+// deleted like a superseded one.
+//
+// A cleaning writes several pebble batches, from the start of the log to its end. So a tombstone never disappears before the
+// records that it deletes, even after a crash. In the same way, an abort marker never disappears before the aborted records.
 func (s *shard) clean(now time.Time, forget func(at storage.Offset, key []byte) bool) error {
 	return s.cleanUntil(now, forget, func() bool { return false })
 }

@@ -150,7 +150,8 @@ func (r *reclaimer) measureBacklog() {
 	r.disk.SetBacklog(levels[0].TablesSize + base)
 }
 
-// reclaim cleans the shards that have changed. It compacts in between, because a cleaning itself takes space.
+// reclaim cleans the shards that have changed. It may compact between two shards, because cleaning a shard first takes more
+// space.
 func (r *reclaimer) reclaim() error {
 	r.compactions.Start()
 	r.written = r.disk.Written()

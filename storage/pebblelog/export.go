@@ -70,12 +70,12 @@ func (b *Backend) foldStored() (ids []storage.ShardID, err error) {
 	return ids, cmp.Or(err, iter.Close())
 }
 
-// Exported is the meaning of a key and value of Export.
+// Exported is the decoded form of one key-value pair from Export.
 type Exported struct {
 	Shard storage.ShardID
-	// IsEntity is set once for each entity that has a live record.
+	// IsEntity is set in one pair of an export for each entity that has a live record.
 	IsEntity bool
-	// Latest is set once for each key in the key table. It is never a pending record.
+	// Latest is set in one pair of an export for each key in the key table. It is never a pending record.
 	Latest storage.Record
 	// Folded is set once for each shard. It is the log offset up to which the key table is complete, so it never decreases from
 	// one export to the next.
@@ -108,7 +108,8 @@ func DecodeExported(key, value []byte) (e Exported, err error) {
 // importTableBytes is the size at which Import begins another table.
 const importTableBytes = 8 << 20
 
-// Import stages the keys and values of Backend.Export. The function read must pass them to add in their order.
+// Import stages the key-value pairs from Backend.Export. The function read must pass them to add in the order in which they were
+// exported.
 func (r *Restoration) Import(read func(add func(key, value []byte) error) error) error {
 	b := &Backend{dir: r.Staged(), opts: r.Options()}
 	b.opts.setDefaults()

@@ -178,8 +178,8 @@ type foldBatch struct {
 	base storage.Offset
 	size int64 // bytes in the log
 	unit int   // the index of the unit's first batch in fold.batches
-	// live counts the unit's records that are the latest of their keys, and other reasons to keep the unit. Only the
-	// first batch of a unit has the count.
+	// live counts the reasons to keep the unit: one for each record that is the latest of its key, and one for each other reason.
+	// Only the first batch of a unit has the count.
 	live int
 }
 

@@ -30,8 +30,8 @@ const (
 
 	formatPrefix = "kcoord storage format "
 	formatAlone  = 1
-	// formatReplica is formatAlone with the keys of ReplicaSpace. It has its own number, so that releases without
-	// quorums refuse the folder.
+	// formatReplica is the same as formatAlone, except that the database also has the keys of ReplicaSpace. It has its own
+	// number, so that releases that do not support quorums refuse the folder.
 	formatReplica = 2
 )
 
@@ -60,8 +60,8 @@ func claimFolder(fs vfs.FS, dir string) (lock io.Closer, isNew bool, err error) 
 	return lock, isNew, nil
 }
 
-// openDB opens pebble's database. The database may only be missing in a new data folder. Otherwise a folder that has
-// lost its database would look as if nothing had ever been stored.
+// openDB opens pebble's database. It fails if the database is missing, unless the data folder is new. Without this rule, a folder
+// that has lost its database would look as if nothing had ever been stored.
 func (b *Backend) openDB(isNew bool) (err error) {
 	format := formatAlone
 	if !isNew {

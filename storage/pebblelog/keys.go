@@ -267,7 +267,7 @@ func (r *row) pendingRecord(key []byte, producer int64) storage.Record {
 type meta struct {
 	// folded is the fold position: the key table contains all records below it. It is the end of a batch.
 	folded storage.Offset
-	// index is the version of the Index that assigned the key table's rows.
+	// index is the version of the storage.Index that chose the entity and the class of each row in the key table.
 	index uint64
 	// written counts the bytes of the log that were copied to the key table since the log was last cleaned. The field live counts
 	// the bytes that this cleaning left in the log. Both only decide when to clean again, so they may be inaccurate.

@@ -49,9 +49,9 @@ type proposal struct {
 	began         time.Time
 }
 
-// Lead begins a term, and ends the previous one. The Leader calls propose with encoded write sets, which are valid only
-// during the call. It proposes again only after Apply has received the previous proposal. The function current checks
-// the lease. Neither function may block.
+// Lead begins a term, and ends the previous one. The Leader calls propose with encoded write sets, which are valid only until
+// propose returns. It proposes again only after Apply has received the previous proposal. The argument current is a function that
+// reports whether the lease is still valid. Neither propose nor current may block.
 //
 // REQUIRES: all earlier entries were applied, and Apply is not running.
 func (b *Backend) Lead(propose func(sets []byte), current func() bool) (*Leader, error) {
@@ -203,7 +203,8 @@ func sizeOfBatches(batches []*recordbatch.Builder) (size int) {
 	return size
 }
 
-// committed reports that a proposal was applied, and allows the next one.
+// committed is called after a proposal was applied. It queues the proposal's confirmations, and lets the Leader make the next
+// proposal.
 func (l *Leader) committed(p *proposal, size int) {
 	l.b.committed(p.sets, size, p.began)
 	for _, r := range p.confirmations {

@@ -60,7 +60,7 @@ type Options struct {
 	// Logf gets pebble's own messages. By default they are dropped.
 	Logf func(format string, args ...any)
 
-	// Writes times the writes and syncs of the database. The default is a new timer.
+	// Writes measures how long the database's writes and syncs take. The default is a new WriteTimer.
 	Writes *WriteTimer
 
 	// Space lets the backend survive a full disk, and lowers its size limits on a small disk. Without it, a full disk is fatal.

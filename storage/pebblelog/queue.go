@@ -12,7 +12,7 @@ type queue[T any] struct {
 	failed func() error
 }
 
-// init sets a function that returns the backend's failure. The worker stops after a failure.
+// init prepares the queue for use. The function failed returns the backend's failure, or nil. The worker stops after a failure.
 func (q *queue[T]) init(failed func() error) {
 	q.wake.L = &q.mu
 	q.failed = failed
@@ -27,9 +27,8 @@ func (q *queue[T]) add(v T) {
 	q.mu.Unlock()
 }
 
-// take waits for items and returns all of them. The queue collects the next items in the memory of the argument empty,
-// so the worker can use two slices in turn. take returns false if the backend has failed, or if the queue is closed and
-// empty.
+// take waits for items and returns all of them. The queue reuses the slice passed as empty for the next items, so the worker can
+// alternate between two slices. take returns false if the backend has failed, or if the queue is closed and has no items.
 func (q *queue[T]) take(empty []T) ([]T, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

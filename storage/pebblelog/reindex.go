@@ -9,9 +9,9 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// reindex adapts the key table of a shard after another release has changed the Index, and stores the Index's version.
-// If a row has a new place, the whole table is rebuilt in one pebble batch. Most tables have no such row, and are only
-// read.
+// reindex adapts the key table of a shard after another release has changed the Index, and stores the Index's version. If the
+// current Index would store any row under a different key, reindex rebuilds the whole table in one pebble batch. Most tables have
+// no such row, so reindex only reads them.
 //
 // REQUIRES: shard.opening held, and no other use of the shard.
 func (s *shard) reindex() error {

@@ -86,7 +86,8 @@ func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.records = offsetSet{x.replaced.first, append(into.records.words[:0], x.replaced.words...)}
 }
 
-// matches reports whether the records that would remain of an uncompressed batch have the expected keys.
+// matches checks the records of an uncompressed batch that are neither skipped nor tombstones. It reports whether the keySum of
+// their keys equals want.
 func (s *skips) matches(batch *recordbatch.Batch, want keySum) bool {
 	var sum keySum
 	for it := batch.Iter(); it.Next(); {
@@ -97,7 +98,7 @@ func (s *skips) matches(batch *recordbatch.Batch, want keySum) bool {
 	return sum == want
 }
 
-// offsetSet has one bit for each offset between its lowest and its highest one.
+// offsetSet is a set of offsets, stored as a bitmap. It takes one bit for each offset from its lowest to its highest member.
 type offsetSet struct {
 	first int64 // the number of words[0], if offset 0 were in word 0
 	words []uint64

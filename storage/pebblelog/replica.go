@@ -164,9 +164,9 @@ func (s *shard) applied(w *decodedSet) {
 	s.durable.Store(int64(w.end))
 }
 
-// Replace closes the backend, moves the database of another data folder into its folder, and opens that. The other
-// folder must be closed and on the same file system. After a crash, the folder has either the old or the new database.
-// Any error ends the backend.
+// Replace closes b, moves the database of another data folder (from) into b's folder, and returns a new backend for it. The
+// source folder must be closed and on the same file system. After a crash, b's folder has either the old or the new database. Any
+// error is fatal for b.
 func (b *Backend) Replace(from string) (*Backend, error) {
 	fs := b.opts.FS
 	if !b.beginUse() {

@@ -127,7 +127,8 @@ func (r *Restoration) Continue() (isComplete bool) {
 	return r.isComplete
 }
 
-// KeepReplaced makes Commit move the old folder to a path beside it, instead of deleting it.
+// KeepReplaced makes Commit keep the old folder instead of deleting it. Commit moves it to the given path, which lies next to the
+// data folder.
 func (r *Restoration) KeepReplaced(as string) { r.keepAs = as }
 
 // Commit replaces the data folder with the staged one, which must be closed. It leaves a file from which Backend.Restored learns

@@ -22,7 +22,7 @@ type entityBatch struct {
 	base storage.Offset
 }
 
-// add notes that the last batch has a record of an entity.
+// add records that the latest batch, which begins at base, contains a record of the named group or transactional id.
 func (t *tailEntities) add(name []byte, base storage.Offset) {
 	e := entityBatch{maphash.Bytes(keySeed, name), base}
 	if len(t.added) == 0 || t.added[len(t.added)-1] != e {

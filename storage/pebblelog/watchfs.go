@@ -133,8 +133,8 @@ func (f watchFile) SyncTo(length int64) (bool, error) {
 	return full, f.fs.check("sync", f.path, err)
 }
 
-// WriteTimer times the writes and syncs that are in flight. A hung disk returns no error, so only their age shows it.
-// The zero value is ready for use.
+// WriteTimer tracks the age of the writes and syncs that are in flight. A hung disk returns no error, so their age is the only
+// sign that the disk hangs. The zero value is ready for use.
 type WriteTimer struct {
 	mu    sync.Mutex
 	began []time.Time // the oldest first

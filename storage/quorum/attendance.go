@@ -9,14 +9,15 @@ import (
 // missing after elections and restarts. The leader drops it only after a removal, or when the same node returns with a new disk.
 
 const (
-	// GoneAfter is the silence after which a member counts as gone.
+	// GoneAfter is how long a member must be silent before it counts as gone.
 	GoneAfter = 5 * time.Second
 	// removalGrace is the time in which a removed node may stop without being reported as missing. If it stops later, it is
 	// reported like any observer.
 	removalGrace = time.Hour
 )
 
-// Attendance is what the leader has recorded about a member. A leader of 0.7.0 erases it.
+// Attendance is the leader's record of whether a member is gone or was removed. A leader that runs release 0.7.0 erases this
+// record.
 type Attendance struct {
 	// IsGone means that the member has not answered a leader for GoneAfter.
 	IsGone bool `json:"gone,omitempty"`
@@ -24,7 +25,7 @@ type Attendance struct {
 	IsRemoved bool `json:"removed,omitempty"`
 }
 
-// HasLeft reports whether a member only waits to be dropped from the roster.
+// HasLeft reports whether a member was removed and has stopped answering, so that it only remains to drop it from the roster.
 func (a Attendance) HasLeft() bool { return a.IsGone && a.IsRemoved }
 
 // attendanceOf returns the Attendance that the leader should record for a follower.

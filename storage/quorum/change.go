@@ -17,7 +17,8 @@ const floorInterval = 10 * time.Second
 type change struct {
 	roster roster
 	voters []uint64
-	// isRequested distinguishes requests from the leader's own changes, such as adding an observer.
+	// isRequested is true if a request has caused the change. It is false for changes that the leader makes on its own, such as
+	// adding an observer.
 	isRequested bool
 	// barrier is the index of one more entry after the change. Once that entry is committed, a majority has stored a commit index
 	// that covers the change. Without this, the remaining nodes may be unable to elect a leader (etcd issue 12359).
@@ -76,7 +77,8 @@ func (r *Replica) nextRoster(l *leadership) roster {
 	return next
 }
 
-// maintainMembers completes the pending change, and starts the next of the leader's own changes.
+// maintainMembers completes the pending membership change. Then it starts the next change that the leader makes on its own,
+// without a request.
 func (r *Replica) maintainMembers(l *leadership) {
 	c := l.change
 	switch {

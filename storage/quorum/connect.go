@@ -11,8 +11,9 @@ import (
 	"github.com/kcoord/kcoord/storage/internal/link"
 )
 
-// protocol has the versions of the protocol between nodes that this build speaks. It alone decides which releases may
-// meet: each release speaks its own version, and that of the previous release. All releases up to 0.7.0 have version 1.
+// protocol is the range of versions of the protocol between nodes that this build speaks. Only this range decides which releases
+// can connect to each other. Each release speaks its own version, and that of the previous release. All releases up to 0.7.0 have
+// version 1.
 var protocol = Range{Min: 1, Max: 2}
 
 // A connection has one of these purposes.

@@ -12,7 +12,7 @@ import (
 // last promise, and its settings may have changed. So it waits for maxPromise before it votes. No release may lower the value.
 const maxPromise = 500 * time.Millisecond
 
-// transferVote is the context of raft's vote requests after a handover.
+// transferVote is the value of the field Context in the vote requests that raft sends after a handover of the leadership.
 const transferVote = "CampaignTransfer"
 
 // election has the timeouts of elections. Raft's own timeouts count ticks, which can be late or come in bursts.
@@ -128,8 +128,8 @@ func (r *Replica) learnChange(n *note) {
 	}
 }
 
-// receiveVoteRequest ignores a request while a lease may depend on this node. In a handover, the leader has ended its
-// lease already.
+// receiveVoteRequest handles a vote request. It ignores the request while a leader's lease may depend on this node. A request
+// after a handover is an exception, because the leader has already ended its lease.
 func (r *Replica) receiveVoteRequest(m *pb.Message) {
 	if string(m.Context) != transferVote {
 		hasLeader := r.leading != nil || r.now() < r.election.promisedUntil || r.awaitsSlowLeader(r.election.promisedUntil)

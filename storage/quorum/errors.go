@@ -4,7 +4,7 @@ import "errors"
 
 // Requests to a Replica return errors that wrap one of these. The comments name Kafka's error codes.
 var (
-	// ErrNotLeader is NOT_LEADER_OR_FOLLOWER. A change that was pending may still be committed.
+	// ErrNotLeader maps to NOT_LEADER_OR_FOLLOWER. Despite this error, a change that was pending may still be committed.
 	ErrNotLeader = errors.New("this node is not the leader of the quorum")
 	// ErrShuttingDown is BROKER_NOT_AVAILABLE.
 	ErrShuttingDown = errors.New("this node is shutting down")
@@ -18,7 +18,8 @@ var (
 	ErrDuplicateVoter = errors.New("duplicate voter")
 	// ErrVoterNotFound is VOTER_NOT_FOUND.
 	ErrVoterNotFound = errors.New("voter not found")
-	// ErrNoMajority is INVALID_REQUEST. Kafka does not refuse such a removal.
+	// ErrNoMajority maps to INVALID_REQUEST. It refuses the removal of a voter if the quorum would then have no majority. Kafka
+	// allows such a removal.
 	ErrNoMajority = errors.New("the quorum would have no majority")
 	// ErrFencedTerm is FENCED_LEADER_EPOCH.
 	ErrFencedTerm = errors.New("the leader epoch of the request is over")

@@ -36,7 +36,7 @@ type Reach struct {
 
 func (r Reach) hasTriedAddress() bool { return r.IsFound || r.IsLost || r.IsUnverified }
 
-// SetReach replaces the reach of all voters, by node id. The caller must not change the map afterwards.
+// SetReach replaces the Reach values of all voters. The map's keys are node ids. The caller must not change the map afterwards.
 func (r *Replica) SetReach(byNode map[int32]Reach) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,7 +56,7 @@ type defect struct {
 	// index selects the defect's counter in a streak. Nodes send streaks to each other, so the index must never change.
 	index  int
 	reason string
-	// patience is how long the other node must be fitter before a leader hands over.
+	// patience is how long another node must have been better suited to lead before the leader hands over to it.
 	patience time.Duration
 	// mayFinishWrites means that a leader with this defect may complete its writes in flight before it hands over.
 	mayFinishWrites bool
@@ -172,7 +172,8 @@ type advantage struct {
 	outageAt instant
 }
 
-// compareWith updates a follower's advantage. Call it when the follower has answered.
+// compareWith compares a follower's fitness to lead with the leader's own, and updates the follower's field advantage. Call it
+// when the follower has answered.
 func (r *Replica) compareWith(l *leadership, id uint64) {
 	a, now := &l.followers[id].advantage, r.now()
 	own, other := r.ownFitness(l), r.fitnessOf(l, id)

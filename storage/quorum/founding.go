@@ -19,8 +19,8 @@ const (
 	originTime = "20060102T150405.000"
 )
 
-// SecondQuorumError is passed to Options.Fatal if this node's quorum began while another one with its cluster id
-// existed. The caller must not open the log again, because the other quorum may be unreachable next time.
+// SecondQuorumError is passed to Options.Fatal if this node's quorum began while another quorum with the same cluster id existed.
+// The caller must not open the log again, because the next start may not reach the other quorum and so miss the conflict.
 type SecondQuorumError struct {
 	Node    int32 // a member of the other quorum
 	Address string
@@ -32,7 +32,7 @@ func (e *SecondQuorumError) Error() string {
 
 // founding keeps nodes with empty folders from replacing an existing quorum. See doc.go.
 type founding struct {
-	// hasLog tells, by node id, whether a node's latest hello came from a quorum that has begun.
+	// hasLog records for each node id whether the node's latest hello showed that it belongs to a quorum that has already begun.
 	hasLog map[int32]bool
 	// hasSearched means that each bootstrap address has answered or failed since the start.
 	hasSearched bool

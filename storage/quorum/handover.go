@@ -47,7 +47,8 @@ func (r *Replica) Retire(ctx context.Context) error {
 	return r.transfer(ctx, r.leading, anyNode, wasRequested)
 }
 
-// transfer holds back proposals until a successor has the whole log. If none gets that far, the term continues.
+// transfer hands the leadership to a successor. It delays proposals until the successor has the whole log. If no successor
+// catches up, this node stays the leader in the same term.
 func (r *Replica) transfer(ctx context.Context, l *leadership, node int32, reason string) error {
 	resume := r.drain(ctx, node)
 	defer resume()
@@ -100,8 +101,8 @@ func (r *Replica) releaseProposals(l *leadership) {
 	}
 }
 
-// successor returns a voter that can lead and has the whole log, or 0. It also reports whether a voter may still catch
-// up. With anyNode, only the fittest voters count.
+// successor returns a voter that can lead and has the whole log, or 0. It also reports whether a voter may still catch up. If
+// node is anyNode, it considers only the voters for which isFittest is true.
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
 		if !r.canTakeOver(l, id) {

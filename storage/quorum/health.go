@@ -16,7 +16,7 @@ const (
 	healthInterval = time.Second
 )
 
-// Health has the problems of a member that do not keep it from answering the leader.
+// Health describes the problems that a member can have while it still answers the leader.
 type Health struct {
 	// Stalled means that a write has taken longer than Options.StallTimeout, and has not finished.
 	Stalled bool
@@ -29,7 +29,7 @@ type Health struct {
 	space diskspace.Level
 }
 
-// Difference is a setting from Options.SettingsOf in which a member differs from the leader.
+// Difference is a setting that has one value on a member and another on the leader. The settings come from Options.SettingsOf.
 type Difference struct{ Setting, Value, LeaderValue string }
 
 // IsFull reports whether the member's disk has no space for commits.

@@ -36,7 +36,7 @@ func (r *Replica) rollCall(ctx context.Context, l *leadership, ids []uint64) (mi
 	return nil, nil
 }
 
-// checkRemoval refuses to remove a voter unless a majority of the other voters works.
+// checkRemoval refuses to remove a voter unless a majority of the other voters can store a new entry.
 func (r *Replica) checkRemoval(ctx context.Context, l *leadership, id uint64) error {
 	missing, err := r.rollCall(ctx, l, slices.DeleteFunc(slices.Clone(r.members.Voters), func(v uint64) bool { return v == id }))
 	if len(missing) == 0 {
@@ -61,7 +61,7 @@ func (r *Replica) checkAddition(ctx context.Context, l *leadership, id uint64) e
 	return fmt.Errorf("%w: %v does not store new entries, or is shutting down: read its log", ErrTimedOut, r.members.Members[id])
 }
 
-// awaitsVote reports whether this node is meant to be a voter, but is not a full one yet.
+// awaitsVote reports whether this node is meant to be a voter, but has not fully become one yet.
 func (r *Replica) awaitsVote() bool {
 	m := &r.members
 	id, hasVoter := m.voterWithNode(r.self.Node)

@@ -23,8 +23,8 @@ const bootstrapIndex = 1
 // Its maps are keyed by raft id, and are copied before they are changed.
 type roster struct {
 	Static bool `json:"static,omitempty"`
-	// Founders are the first voters. Origin is a unique name that the first leader gives to the log. Together they tell
-	// apart quorums that have the same cluster id.
+	// Founders are the first voters. Origin is a unique name that the first leader gives to the log. These two fields together
+	// distinguish quorums that have the same cluster id.
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
 	Members  map[uint64]Member `json:"members"`

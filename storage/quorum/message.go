@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/storage/internal/link"
 )
 
-// note accompanies each raft message. It is encoded as a count and that many varints. A later release may append
-// fields: unknown ones are skipped, and missing ones are zero.
+// note is the extra data that accompanies each raft message. It is encoded as the number of fields, followed by a varint for each
+// field. A later release may append fields: unknown ones are skipped, and missing ones are zero.
 type note struct {
 	flags uint64
 	// stamp is the leader's clock in a heartbeat, and the response repeats it. promise is the number of nanoseconds for which the
@@ -24,7 +24,7 @@ type note struct {
 	match, matchTerm, committed, last, cut uint64
 	// These fields are only in pre-votes and their responses: the sender's term, and its last applied entry.
 	term, applied, appliedTerm uint64
-	// clock is the wall clock in the response to a heartbeat, in microseconds since 1970.
+	// clock is set in the response to a heartbeat. It is the follower's wall clock, in microseconds since 1970.
 	clock uint64
 	// space is the sender's diskspace.Level.
 	space uint64

@@ -17,7 +17,8 @@ import (
 
 // Options configure a Replica. The defaults are for production.
 type Options struct {
-	// Self is this node. Nodes reach each other at the endpoint that has the name of Self's first endpoint.
+	// Self is this node. The name of its first endpoint selects the endpoint for traffic between nodes: each node is dialed at
+	// its endpoint of that name.
 	Self Member
 	// ClusterID and Settings must be equal on all nodes. Nodes that differ refuse each other. Settings is readable text,
 	// such as "offsets.topic.num.partitions=50".
@@ -32,26 +33,27 @@ type Options struct {
 	Joins bool
 	// Bootstrap has addresses at which this node asks for the leader, in addition to those of the members it knows.
 	Bootstrap []string
-	// AutoJoin makes this node a voter once it has caught up. It replaces a voter with the same node id.
-	// It has no effect after Replica.Remove, until AddVoter.
+	// AutoJoin makes this node a voter once it has caught up. The node then replaces any voter with the same node id. If the node
+	// was removed with Replica.Remove, AutoJoin has no effect until AddVoter adds the node again.
 	AutoJoin bool
 
 	// Log is this node's log. The caller closes it after the Replica.
 	Log *raftlog.Store
 	// Space is the disk of the log. It is optional.
 	Space *diskspace.Disk
-	// Dial connects to another node, which passes the connection to its ServeConn.
+	// Dial connects to another node. That node must pass the connection to its own Replica.ServeConn.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// ServeService takes over a connection from another node's DialService, unless it returns an error. It is optional.
+	// ServeService is called with each connection that another node has opened with DialService. It owns the connection from then
+	// on, unless it returns an error. The function is optional.
 	ServeService func(service byte, c net.Conn) error
 	// SettingsOf reads from Member.Info the settings that should be equal on all nodes. Differences cause only warnings,
 	// so that the nodes can change a setting one at a time. The function is optional.
 	SettingsOf func(Member) map[string]string
 	// Inherited returns the settings that a new node copies from this one: see Inquire. The function is optional.
 	Inherited func() map[string]string
-	// Lead is called when this node leads and has applied all entries of earlier terms. The backend fails with
-	// storage.ErrDeposed when the term ends, even if Lead has not returned yet. Then stop is called. The calls of Lead
-	// and stop never overlap. If Lead returns an error, this node gives up the leadership.
+	// Lead is called when this node has become the leader and has applied all entries of earlier terms. When the term ends, the
+	// backend fails with storage.ErrDeposed, even if Lead has not returned yet. After that, the function stop that Lead returns
+	// is called. The calls of Lead and stop never overlap. If Lead returns an error, this node gives up the leadership.
 	Lead func(term storage.Term, backend *raftlog.Term) (stop func(), err error)
 	// Drain is called before an orderly handover, while the backend of Lead still works. It must return soon after the context
 	// ends. The function resume is called after the attempt, and must not block. Drain is optional.
@@ -72,8 +74,8 @@ type Options struct {
 	ElectionTimeout time.Duration
 	// RequestTimeout limits connection attempts, changes of voters and transfers. The default is 2 s.
 	RequestTimeout time.Duration
-	// StallTimeout is how long a write may take before the node reports a stall, and hands over if it leads.
-	// The default is 10 × FetchTimeout.
+	// StallTimeout is how long a write may take before the node reports a stall. If the node is the leader, it then also hands
+	// over the leadership. The default is 10 × FetchTimeout.
 	StallTimeout time.Duration
 	// ObserverTimeout is how long the quorum keeps log entries for a silent observer. It is also how long a removed observer
 	// stays in the list of members. The default is 5 min.
@@ -83,7 +85,8 @@ type Options struct {
 	// SnapshotBytesPerSecond limits the speed at which the leader sends snapshots. The default is 64 MiB.
 	SnapshotBytesPerSecond int64
 
-	// beforeSync and beforeApply let tests slow down the disk. Fake time stands still if pebble waits with a lock held.
+	// beforeSync and beforeApply let tests simulate a slow disk. A delay inside pebble would not work, because fake time stands
+	// still if pebble waits with a lock held.
 	beforeSync, beforeApply func()
 	// wallClock lets tests give each node its own time.
 	wallClock func() time.Time

@@ -61,8 +61,8 @@ func (r *Replica) setRecovering(isActive bool) {
 	r.appends.add(write{vote: r.appends.vote})
 }
 
-// checkHeartbeat compares the log with the last entry that this node has acknowledged to the leader. Raft trusts the
-// commit index of a heartbeat. If the entry is missing, it would panic or commit the wrong entries.
+// checkHeartbeat checks that the log still contains the last entry that this node has acknowledged to the leader. Raft trusts the
+// commit index of a heartbeat. So if that entry were missing, raft would panic or commit the wrong entries.
 func (r *Replica) checkHeartbeat(m *pb.Message, n *note) error {
 	c := &r.recovery
 	term := r.log.termOf(n.match)

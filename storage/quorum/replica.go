@@ -35,7 +35,7 @@ type Replica struct {
 	members membership
 	self    Member
 	reach   map[int32]Reach // by node id
-	// bootstrap begins as Options.Bootstrap. It is replaced, never modified.
+	// bootstrap initially has the addresses of Options.Bootstrap. The slice may be replaced, but is never modified in place.
 	bootstrap []string
 	// state, leaderID and term repeat raft's state as of the last call of advance.
 	state          raft.StateType

@@ -28,7 +28,7 @@ const (
 
 // snapshots is the state of transfers in both directions.
 type snapshots struct {
-	// sending has an element during a transfer. Sending one snapshot at a time bounds the load on the leader.
+	// sending is a semaphore that is held during a transfer. Sending one snapshot at a time bounds the load on the leader.
 	sending chan struct{}
 	// receiving is the latest transfer to this node.
 	receiving atomic.Pointer[download]

@@ -104,8 +104,8 @@ func (r *Replica) publish() {
 	close(old.changed)
 }
 
-// Leader returns the leader and the current term. If this node knows of no leader, it returns false and the last known
-// one, or the node id -1. Leader takes no lock.
+// Leader returns the leader and the current term. If this node knows of no current leader, ok is false, and m is the last known
+// leader. If it has never known one, m has the node id -1. Leader takes no lock.
 func (r *Replica) Leader() (m Member, term storage.Term, ok bool) {
 	v := r.view.Load()
 	return v.leader, v.term, v.hasLeader

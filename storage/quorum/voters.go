@@ -71,14 +71,14 @@ func (r *Replica) probe(ctx context.Context, l *leadership, m Member) (*hello, e
 	return found, err
 }
 
-// RemoveVoter makes a voter an observer, unless that would end the majority. A leader that removes itself
-// hands over when the change is committed. As in Kafka, auto-join undoes this.
+// RemoveVoter turns a voter into an observer. It refuses unless a majority of the remaining voters works. A leader that removes
+// itself hands over the leadership when the change is committed. As in Kafka, a node with AutoJoin becomes a voter again.
 func (r *Replica) RemoveVoter(ctx context.Context, node int32, directory [16]byte) error {
 	return r.demote(ctx, node, directory, false)
 }
 
-// Remove is like RemoveVoter, but also accepts an observer, and auto-join does not undo it. The member may then stop without
-// counting as gone.
+// Remove is like RemoveVoter, but can also remove an observer, and auto-join does not undo the removal. If the member stops
+// afterwards, it is not reported as missing.
 func (r *Replica) Remove(ctx context.Context, node int32, directory [16]byte) error {
 	return r.demote(ctx, node, directory, true)
 }

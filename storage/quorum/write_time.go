@@ -29,7 +29,7 @@ func (r *Replica) busyTime() (longest time.Duration) {
 
 func (r *Replica) isStalled() bool { return r.busyTime() > r.o.StallTimeout }
 
-// writeTime returns the longest of the latest syncs and the write in progress.
+// writeTime returns the duration of the slowest recent sync, or the time that the write in progress has taken if that is longer.
 func (r *Replica) writeTime() time.Duration {
 	return max(r.busyTime(), slices.Max(r.appends.syncs[:]))
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Purge implements storage.Compactor for all nodes. It returns when this node has purged the shard.
+// Purge implements storage.Compactor. All nodes purge the shard, but Purge returns as soon as this node has done so.
 //
-// The entry lists the tombstones that stay, not those to delete. Nodes clean at different times, so a follower may have
-// tombstones that the leader no longer sees.
+// The raft entry lists the tombstones that stay, not those to delete. This is because nodes clean their logs at different times,
+// so a follower may have tombstones that the leader no longer sees.
 func (t *Term) Purge(shard storage.ShardID, forget func(key []byte) bool) error {
 	end, err := t.backend.DurableEnd(shard)
 	if err != nil || end == 0 {
@@ -38,8 +38,9 @@ func (t *Term) Purge(shard storage.ShardID, forget func(key []byte) bool) error 
 	return err
 }
 
-// purge carries out an entry of kindPurge. Its body is the shard in 2 bytes, and ascending offsets as varints, each as
-// the distance from the previous one. The tombstones at these offsets stay, and so do all after the last offset.
+// purge applies an entry of kindPurge. The body is the shard id in 2 bytes, followed by ascending offsets. Each offset is a
+// varint with the distance from the previous offset. The tombstones at these offsets stay, and so do all tombstones after the
+// last offset.
 func (s *Store) purge(body []byte) error {
 	if len(body) < 2 {
 		return fmt.Errorf("%w: a purge names no shard", storage.ErrCorrupt)

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// snapshotsFolder contains the snapshots that are being sent or received. It is in the data folder. Open removes it.
+// snapshotsFolder is the subfolder of the data folder for snapshots that are being sent or received. Open removes this subfolder.
 const snapshotsFolder = "snapshots"
 
 // Snapshot is a copy of the applied records on this node's disk.

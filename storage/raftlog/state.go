@@ -77,7 +77,7 @@ func (v Vote) put(batch *pebble.Batch) error {
 	return batch.Set(voteKey, append(value, 0), nil)
 }
 
-// startAt replaces the state with one that has no entries, and continues after st.Applied.
+// startAt replaces the stored state with one whose raft log is empty and continues after st.Applied.
 func startAt(b *pebblelog.Backend, st State) error {
 	if st.Vote.Term < st.Applied.Term {
 		st.Vote.Term, st.Vote.For = st.Applied.Term, 0

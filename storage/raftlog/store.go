@@ -42,8 +42,8 @@ type Store struct {
 	term               *Term // the latest term that this node has led
 }
 
-// Open opens or creates a data folder, like pebblelog.Open. If the folder was used outside a quorum, it keeps its
-// records. Afterwards only this function can open it.
+// Open opens or creates a data folder, like pebblelog.Open. A folder that was used outside a quorum keeps its records, but can no
+// longer be opened outside a quorum.
 func Open(dir string, index storage.Index, o Options) (*Store, error) {
 	o.Log.Replicated = true
 	backend, err := pebblelog.Open(dir, index, o.Log)
@@ -117,7 +117,7 @@ func (s *Store) HasRecords() (bool, error) {
 	return s.backend.HasRecords()
 }
 
-// Latest is like the method of storage.Compactor, for the records that this node has applied. They may be stale. The
+// Latest is like storage.Compactor.Latest, but visits only the records that this node has applied, which may be stale. The
 // function visit must not use the Store.
 func (s *Store) Latest(shard storage.ShardID, visit func(storage.Offset, storage.Record) error) error {
 	s.replacing.RLock()
@@ -132,8 +132,8 @@ func (s *Store) Stats() pebblelog.Stats {
 	return s.backend.Stats()
 }
 
-// Export is like the method of pebblelog.Backend, for the records that this node has applied. Install and Close wait for
-// it. The two functions must not use the Store.
+// Export is like pebblelog.Backend.Export, but exports only the records that this node has applied. Install and Close wait until
+// Export returns. The functions visit and progress must not use the Store.
 func (s *Store) Export(visit func(key, value []byte) error, progress func(percent int)) error {
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()

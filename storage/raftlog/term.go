@@ -31,8 +31,9 @@ var (
 
 // Lead begins a term in which this node leads.
 //
-// The Term calls propose from any goroutine. The caller must append the data exactly once, as an entry of this term, or
-// call Depose. It must ignore proposals after Depose. The function current checks the lease. Neither function may block.
+// The Term calls propose from any goroutine. For each such call, the owner of the Store must either append the data exactly once,
+// as an entry of this term, or call Depose. After Depose, it must ignore proposals. The callback current checks the lease.
+// Neither callback may block.
 //
 // REQUIRES: this node has applied all entries of earlier terms.
 func (s *Store) Lead(t storage.Term, propose func(data []byte), current func() bool) (*Term, error) {

@@ -57,7 +57,7 @@ type Header struct {
 	Count           int32
 }
 
-// NextOffset returns the offset after the batch. It does not depend on whether the last record was removed.
+// NextOffset returns the offset after the batch. The result stays the same if the batch's last record has been removed.
 func (h *Header) NextOffset() int64 { return h.BaseOffset + int64(h.LastOffsetDelta) + 1 }
 
 // Batch is a batch with a valid length and checksum.

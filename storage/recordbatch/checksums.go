@@ -53,7 +53,8 @@ func newPrefixSums(file io.ReaderAt, from int64, polynomial uint32) *prefixSums 
 	return p
 }
 
-// between relies on the linearity of a CRC: sum(a+b) = sum(a)·x^bits(b) + sum(b), modulo the polynomial.
+// between returns the CRC of the file's bytes from start to end. It relies on the linearity of a CRC: sum(a+b) = sum(a)·x^bits(b)
+// + sum(b), modulo the polynomial.
 func (p *prefixSums) between(start, end int64) (uint32, error) {
 	before, err := p.upTo(start)
 	if err != nil {

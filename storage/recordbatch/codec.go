@@ -89,7 +89,7 @@ func (c *codecs) decodeGzip(data []byte, limit int) error {
 			return err
 		}
 		if errors.Is(err, io.EOF) {
-			// Like Java, read a following stream and ignore any other bytes.
+			// Like Java, continue if another gzip stream follows, and ignore any other trailing bytes.
 			if hasNext := c.gzipReader.Reset(&c.gzipIn) == nil; !hasNext {
 				return nil
 			}
@@ -100,7 +100,8 @@ func (c *codecs) decodeGzip(data []byte, limit int) error {
 	return ErrTooLarge
 }
 
-// decodeZstd retries with larger buffers, because a streaming decoder would allocate any window that a frame asks for.
+// decodeZstd decodes all of data at once, and retries with a larger buffer if the output does not fit. It avoids the streaming
+// decoder, which would allocate a window of any size that a frame asks for.
 func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
 	if c.zstd == nil {
 		c.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))

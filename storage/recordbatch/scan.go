@@ -18,7 +18,7 @@ type Scanned struct {
 	in      reader // at the batch, if it is large
 }
 
-// All iterates over the records. Each one is valid until the next one. Two iterations must not be nested.
+// All iterates over the records. Each record is valid only until All yields the next one. Iterations must not be nested.
 func (s *Scanned) All(yield func(*Record) bool) {
 	if s.isLarge {
 		var current Record
@@ -92,8 +92,9 @@ func HasValidChecksum(batch []byte) bool {
 
 // Scanner reads fetched records of all formats and codecs. It reuses its memory. The zero value is ready for use.
 type Scanner struct {
-	// Streaming leaves Scanned.Records nil, so use Scanned.All. The memory then depends on the largest record, and not on
-	// the largest batch. The exceptions are a window of zstd, and a block of Snappy without framing.
+	// If Streaming is set, Scan leaves Scanned.Records nil, so use Scanned.All. The memory needed then depends on the largest
+	// record, not on the largest batch. But Scan still needs memory for a whole zstd window, or a whole Snappy block without
+	// framing.
 	Streaming bool
 
 	codecs  codecs
@@ -134,8 +135,8 @@ const (
 	maxHeldRecords = 1 << 14
 )
 
-// holdOrCheck holds the records of a small batch. It only checks those of a large one, so that no visitor sees a part of
-// an invalid batch.
+// holdOrCheck keeps the decoded records in memory if the batch is small. If it is large, holdOrCheck only validates the records
+// in advance, so that no visitor sees a part of an invalid batch.
 func (s *Scanned) holdOrCheck(in *reader) {
 	limit := in.maxPlain
 	in.maxPlain = min(limit, maxHeldBytes)
@@ -153,8 +154,8 @@ func (s *Scanned) holdOrCheck(in *reader) {
 	}
 }
 
-// Fetches returns a function that scans the response to a fetch from an offset. It passes over earlier batches, and
-// returns the offset for the next fetch. A batch may expand to 64 MiB.
+// Fetches returns a function that scans the data of a fetch response. That function skips the batches that end before the fetch
+// offset, and returns the offset for the next fetch. A batch may have up to 64 MiB after decompression.
 func (s *Scanner) Fetches(visit func(*Scanned) error) func(data []byte, offset int64) (int64, error) {
 	return func(data []byte, offset int64) (int64, error) {
 		err := s.Scan(data, 64<<20, func(b *Scanned) error {

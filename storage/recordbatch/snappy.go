@@ -10,9 +10,9 @@ import (
 	"github.com/klauspost/compress/s2"
 )
 
-// Snappy is the compression that kcoord uses for stored batches if it saves space. Records repeat the same group and
-// topic names. So compressing them costs less than writing the saved bytes would. Kafka uses the framing of
-// snappy-java: a header, then blocks with their lengths.
+// Snappy is the codec with which kcoord compresses a stored batch, if that makes the batch smaller. Records repeat the same group
+// and topic names, so compressing them is cheaper than writing them uncompressed. Kafka uses the framing of snappy-java: a
+// header, then blocks with their lengths.
 const Snappy = 2
 
 var snappyHeader = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0, 0, 0, 0, 1, 0, 0, 0, 1}
@@ -85,8 +85,8 @@ func (b *Batch) UncompressedSize() (int, error) {
 	return size, err
 }
 
-// AppendUncompressed appends the batch without compression to dst, and returns it together with dst. It does not update
-// the checksum, because this form of the batch is never stored.
+// AppendUncompressed appends an uncompressed copy of the batch to dst. It returns the copy and the extended dst. It does not
+// update the checksum, because this form of the batch is never stored.
 func (b *Batch) AppendUncompressed(dst []byte) (Batch, []byte, error) {
 	start := len(dst)
 	plain := *b
@@ -130,7 +130,7 @@ func (b *Batch) blocks(visit func(block []byte, plain int) error) error {
 	return nil
 }
 
-// snappyBlocks calls visit for each block of data, which has snappy-java's framing or is a single block.
+// snappyBlocks calls visit for each Snappy block in data. The data either has snappy-java's framing, or is a single block.
 func snappyBlocks(data []byte, visit func(block []byte, plain int) error) error {
 	if !hasSnappyHeader(data) {
 		return visitSnappyBlock(data, visit)

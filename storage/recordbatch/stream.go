@@ -66,8 +66,8 @@ func (r *reader) streamWrapper(yield func(Record) bool) error {
 
 var errEnough = errors.New("the consumer wants no more bytes")
 
-// expand decompresses at most limit bytes, and passes them to consume in pieces. The bytes that consume returns are the
-// start of the next piece.
+// expand decompresses at most limit bytes, and passes them to consume in pieces. consume returns the bytes that it has not used,
+// and gets them again at the start of the next piece.
 func (c *codecs) expand(data []byte, codec int16, magic int8, limit int, consume func(plain []byte, isLast bool) (rest []byte, wantsMore bool)) error {
 	consumed := 0
 	c.onPiece = func() error {

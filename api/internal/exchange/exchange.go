@@ -49,7 +49,7 @@ func Do(nc net.Conn, req kmsg.Request, resp kmsg.Response, o Options) error {
 	if err != nil {
 		return err
 	}
-	// A broker answers an unknown version of ApiVersions in version 0.
+	// If a broker does not know the version of an ApiVersions request, it sends its response in version 0.
 	if v, ok := resp.(*kmsg.ApiVersionsResponse); ok && len(body) >= 2 && int16(binary.BigEndian.Uint16(body)) == kerr.UnsupportedVersion.Code {
 		v.ErrorCode = kerr.UnsupportedVersion.Code
 		return nil

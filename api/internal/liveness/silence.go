@@ -30,8 +30,8 @@ type silence struct {
 	isAckDue bool          // for a probe or a retransmission
 }
 
-// CloseWhenSilent returns a connection that ends if its peer's host stops answering. On other systems than Linux, this works
-// only while all sent bytes are acknowledged. It calls onSilence when it has closed the connection.
+// CloseWhenSilent returns a connection that closes itself if its peer's host stops answering, and then calls onSilence. On
+// systems other than Linux, it detects the silence only if no sent bytes are waiting for an acknowledgement.
 func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 	_ = socket.SetKeepAliveConfig(keepAlive) // fails only if the connection has ended
 	c := &watchedSocket{TCPConn: socket, restoreBackoff: limitBackoff(socket)}

@@ -37,7 +37,8 @@ func silenceIn(info *unix.TCPInfo) silence {
 		// kernel does not report the window.
 		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, isAckDue: true}
 	}
-	// Unacked alone proves nothing: a peer that has shrunk its window answers retransmissions without accepting them.
+	// Unacked > 0 alone does not prove that the peer is silent. A peer that has shrunk its window answers retransmissions, but
+	// does not accept their data.
 	hasSentSinceAck := info.Unacked > 0 && info.Last_data_sent < info.Last_ack_recv
 	return silence{
 		length:   time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond,

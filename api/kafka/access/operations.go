@@ -51,7 +51,8 @@ func addOperations(b Broker, groups []string, found map[string]Operations) (isLo
 	return isLoading, nil
 }
 
-// startCoordinator looks for a group's coordinator among the brokers, and reports whether there is none yet.
+// startCoordinator sends a FindCoordinator for a group, which makes Kafka create __consumer_offsets if it is missing. It reports
+// whether the group has no coordinator yet.
 func startCoordinator(b Broker, group string) (isStarting bool, err error) {
 	resp, err := send[*kmsg.FindCoordinatorResponse](b, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: group})
 	return err == nil && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code, err

@@ -252,7 +252,8 @@ func askListOffsets(b Broker, topics []string, got codes) error {
 	return nil
 }
 
-// askClusterFor returns a function that tests an operation on the cluster. The broker answers without the controller.
+// askClusterFor returns a function that tests whether an operation on the cluster resource is allowed. The broker can answer this
+// test without asking the controller.
 func askClusterFor(operation kmsg.ACLOperation) func(Broker, []string, codes) error {
 	return func(b Broker, _ []string, got codes) error {
 		req := &kmsg.MetadataRequest{Version: 8, Topics: []kmsg.MetadataRequestTopic{}, IncludeClusterAuthorizedOperations: true}

@@ -85,7 +85,8 @@ type Authorizer interface {
 // ErrUndecided means that the broker's response neither grants nor denies a right.
 var ErrUndecided = errors.New("the broker's response does not show whether the client is authorized")
 
-// A test request has at most maxBatch names. It gets no more names once they total maxBatchBytes.
+// A request that tests a right contains at most maxBatch names. No more names are added once their total size reaches
+// maxBatchBytes.
 const (
 	maxBatch      = 500
 	maxBatchBytes = 64 << 10
@@ -126,7 +127,8 @@ func batches(names []string) iter.Seq[[]string] {
 	}
 }
 
-// decideBatch adds each of the names to allowed, or fails.
+// decideBatch asks the broker whether the client has the right r on each of the names, and stores the answers in allowed. It
+// fails if a name remains undecided.
 func decideBatch(b Broker, r Right, names []string, allowed map[string]bool) error {
 	got := codes{}
 	for _, p := range rights[r].probes {
@@ -152,7 +154,8 @@ func decideBatch(b Broker, r Right, names []string, allowed map[string]bool) err
 // Principal asks the broker for the client's principal, such as "User:alice". It returns "" if the broker does not name
 // it. The broker must serve CreateDelegationToken, but tokens need not be enabled.
 func Principal(b Broker) (string, error) {
-	// The broker refuses this type of renewer, and names the owner that the token would have had.
+	// The broker refuses a renewer of this type, so it creates no token. But its response names the owner that the token would
+	// have had, which is the client's principal.
 	renewers := []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: nobody, PrincipalName: nobody}}
 	resp, err := send[*kmsg.CreateDelegationTokenResponse](b, &kmsg.CreateDelegationTokenRequest{Version: 1, Renewers: renewers, MaxLifetimeMillis: 1})
 	if err != nil {

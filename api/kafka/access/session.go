@@ -60,7 +60,7 @@ func NewSession(broker Broker, timeout time.Duration, closeConn func(error)) *Se
 	return s
 }
 
-// Close stops the deadline. When it returns, the session no longer uses the broker.
+// Close cancels the timeout for authentication. After Close returns, the session no longer uses the broker.
 func (s *Session) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +81,8 @@ func (s *Session) IfValid(send func()) {
 	}
 }
 
-// expiryMargin is how long a request may take to reach the broker, which closes the connection if the session has expired.
+// expiryMargin is the time allowed for a request to reach the broker before the session expires. If the request arrives after the
+// expiry, the broker closes the connection.
 const expiryMargin = time.Second
 
 // Admit returns an error if the client must not send a request with this API key now.
@@ -195,7 +196,7 @@ func (s *Session) authenticate(token []byte) (kmsg.Response, error) {
 	return resp, s.confirm()
 }
 
-// maxLifetime keeps the lifetime of a token that never expires within the range of time.Duration.
+// maxLifetime caps the lifetime of a session. Otherwise a token that never expires would overflow time.Duration.
 const maxLifetime = 100 * 365 * 24 * time.Hour
 
 // AcceptsTokens reports whether the next frame may be a raw token, which can even be empty. IsToken then decides.

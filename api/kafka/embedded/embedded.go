@@ -106,7 +106,7 @@ func (b *Broker) Dial(ctx context.Context) (net.Conn, error) {
 // Close stops the broker and writes its state to the data folder.
 func (b *Broker) Close() { b.cluster.Close() }
 
-// listener reports another address than the one that it listens on.
+// listener wraps a net.Listener, and reports addr instead of the address that it really listens on.
 type listener struct {
 	net.Listener
 	addr address

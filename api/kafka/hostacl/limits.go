@@ -172,7 +172,8 @@ func (l *Limits) onName(n need, name string) *ACL {
 	return nil
 }
 
-// onAll checks whether the broker could list a resource that the client must not see. It returns the responsible ACL, or nil.
+// onAll returns an ACL because of which the broker could list a resource that the client must not see. It returns nil if there is
+// no such ACL.
 func (l *Limits) onAll(n need) *ACL {
 	for _, principal := range l.principals {
 		if cause := l.gains(principal, n); cause != nil {

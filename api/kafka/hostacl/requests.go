@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// ErrRefused is wrapped by the error for a request that Kafka would refuse at the client's address.
+// ErrRefused means that Kafka would refuse a request if it came from the client's own address. Errors wrap it.
 var ErrRefused = errors.New("the client lacks a right at its address")
 
 func refusal(key kmsg.Key, cause *ACL) error {

@@ -128,7 +128,7 @@ func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) (_ []byte, 
 	return out, usable
 }
 
-// appendAddress appends the fields of a broker up to its port.
+// appendAddress appends the first fields of a broker's entry: its id, host and port.
 func (l brokerList) appendAddress(out []byte, id int32, at Address) []byte {
 	out = binary.BigEndian.AppendUint32(out, uint32(id))
 	if l.flexible {
@@ -212,8 +212,8 @@ func replaceController(field []byte, usable []int32) {
 	binary.BigEndian.PutUint32(field, uint32(reachableController(int32(binary.BigEndian.Uint32(field)), usable)))
 }
 
-// reachableController replaces the controller's id if clients cannot reach that broker. Any broker can take its place,
-// because brokers pass admin requests on to the real controller.
+// reachableController returns the controller's id, or the id of another broker if clients cannot reach the controller. Any broker
+// will do, because brokers pass admin requests on to the real controller.
 func reachableController(id int32, usable []int32) int32 {
 	switch {
 	case id < 0 || slices.Contains(usable, id):

@@ -25,9 +25,9 @@ func brokerError(err error) error { return fmt.Errorf("%w: %w", ErrBroker, err) 
 // Responses is notified when the broker's responses arrive. The client's connection implements it, because it must keep the order
 // of all responses, and kcoord's own responses go between those of the broker.
 type Responses interface {
-	// Arrived reports that the broker has begun to send the next response. The argument size is the length of its frame
-	// without the first four bytes. Arrived returns false if the next response must have another correlation id. The
-	// connection calls Relay when it is the turn of this response, and may do so before Arrived returns.
+	// Arrived is called when the broker has begun to send the next response. The argument size is the length of the frame without
+	// its first four bytes. Arrived returns false if correlationID is not the expected one. The client's connection calls Relay
+	// when this response is next in order, which may be before Arrived returns.
 	Arrived(size, correlationID int32) bool
 	// BrokerLost reports that the broker sends no more responses.
 	BrokerLost(err error)

@@ -57,12 +57,12 @@ type securedConn struct {
 type Account struct {
 	TLS  Handshake
 	SASL sasl.Mechanism // nil: no login
-	// SpellKeys replaces the keys in a message about a failed login with those that the user writes. It may be nil.
+	// SpellKeys rewrites a message about a failed login, so that it names the settings as the user writes them. It may be nil.
 	SpellKeys func(message string) string
 	// Guard checks which local user listens at an address before kcoord sends anything there. In a Broker, it also applies to the
 	// connections of clients.
 	Guard Guard
-	// Shared is nil unless the broker's listener leaves its port to a sidecar.
+	// Shared is set only if the broker's listener moves to another address, so that a sidecar can take over its port.
 	Shared *SharedPort
 }
 

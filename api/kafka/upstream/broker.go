@@ -16,8 +16,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/groupconfig"
 )
 
-// After a change of topics, the view is refreshed a few times at this interval, because a broker may respond to the
-// change before its metadata shows it.
+// After a request that changes topics, the view is refreshed fastRefreshes times, fastRefresh apart. A broker may respond to such
+// a request before its metadata shows the change.
 const (
 	fastRefresh   = 100 * time.Millisecond
 	fastRefreshes = 10

@@ -10,7 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// Catalog returns the topics that consumer groups assign, or nil before the first refresh. It does not wait.
+// Catalog returns the snapshot of topics from which consumer groups compute their assignments, or nil before the first refresh.
+// It does not wait.
 func (t *Topics) Catalog() *group.Catalog { return t.catalog.Load() }
 
 // HasIDs reports whether the broker's topics have ids, as far as that is known. Consumer groups need them.
@@ -19,7 +20,7 @@ func (t *Topics) HasIDs() bool {
 	return t.b.Versions() == nil || t.b.supports(kmsg.Metadata, firstWithIDs)
 }
 
-// supports reports whether the broker is known to have a version of an API, or a later one.
+// supports reports whether the broker is known to support an API in the given version or a later one.
 func (b *Broker) supports(key kmsg.Key, version int16) bool {
 	return cluster.MaxVersion(b.Versions(), key) >= version
 }
@@ -27,7 +28,8 @@ func (b *Broker) supports(key kmsg.Key, version int16) bool {
 const (
 	// maxTopicName is the length of the longest name that Kafka allows.
 	maxTopicName = 249
-	// catalogWait limits how long a subscription waits for the broker. If it is late, a later refresh finds the topics.
+	// catalogWait limits how long a subscription waits for the broker. If the broker takes longer, a later refresh finds the
+	// topics.
 	catalogWait = time.Second
 )
 

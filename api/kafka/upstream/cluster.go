@@ -118,8 +118,8 @@ func (b *Broker) setCluster(ctx context.Context, resp *kmsg.MetadataResponse) {
 // unknownBroker is used instead of an address if the broker behind kcoord is not known.
 const unknownBroker = "?"
 
-// warnOfBypass logs a warning if clients may bypass kcoord. Clients that know the coordinator by its node id get its
-// address from Metadata, so the broker must advertise kcoord's address. Only changes are logged.
+// warnOfBypass logs a warning if clients may bypass kcoord. Some clients take only the coordinator's node id, and look up its
+// address in Metadata. So the broker must advertise kcoord's address. warnOfBypass logs only when its result changes.
 func (b *Broker) warnOfBypass(resp *kmsg.MetadataResponse, c *Cluster) {
 	bypass := ""
 	if c.NodeID < 0 {

@@ -29,7 +29,7 @@ type credentials struct {
 	hasWorked, hasWarned bool // protected by Login.mu
 }
 
-// NewLogin returns a Login that begins with a mechanism.
+// NewLogin returns a Login that uses m until Replace is called.
 func NewLogin(m sasl.Mechanism, log zerolog.Logger) *Login {
 	return &Login{log: log, newest: &credentials{Mechanism: m}}
 }
@@ -94,7 +94,8 @@ func (l *link) newestCredentials() (newest *credentials) {
 	return newest
 }
 
-// startWithAnyPassword is like start, but tries each password of a Login. The link renews its session with the one that has worked.
+// startWithAnyPassword is like start, but tries the passwords of a Login in turn. The link later renews its SASL session with the
+// password that has worked.
 func (l *link) startWithAnyPassword(ctx context.Context) error {
 	g, ok := l.mechanism.(*Login)
 	if !ok {

@@ -55,7 +55,8 @@ func (b *Broker) ClientOptions() []kgo.Opt {
 
 func (b *Broker) upstreamLink() *link { return b.expecting(-1, b.newLink(b.dialUpstream)) }
 
-// dialChecked checks the cluster of a link's broker. It returns a new connection, because franz-go logs in by itself.
+// dialChecked checks that a link's broker belongs to the right cluster. It then returns a new connection that is not logged in,
+// because franz-go logs in by itself.
 func dialChecked(ctx context.Context, l *link) (net.Conn, error) {
 	err := l.open(ctx)
 	l.close()

@@ -14,7 +14,7 @@ import (
 // GroupSettings returns the cache of the settings that kafka-configs has set for single groups.
 func (b *Broker) GroupSettings() *groupconfig.Cache { return b.groupSettings }
 
-// GroupSettingsChanged must be called after the broker has answered a client that changes the settings of groups.
+// GroupSettingsChanged must be called after the broker has answered a client's request to change the settings of groups.
 func (b *Broker) GroupSettingsChanged(groups []string) { b.groupSettings.Changed(groups) }
 
 // ConfigureGroups sets the default settings of groups, and the limits for per-group overrides.
@@ -28,7 +28,8 @@ type groupConfigs struct {
 	l *link
 }
 
-// CanDescribe reports whether the broker is up, and is Kafka 4.0 or later. Earlier ones log the request as an error.
+// CanDescribe reports whether the broker is up, and is Kafka 4.0 or later. Older brokers log an error if they are asked for a
+// group's settings.
 func (g groupConfigs) CanDescribe() bool {
 	return g.b.supports(kmsg.ConsumerGroupHeartbeat, 1) && g.b.Down() == nil
 }

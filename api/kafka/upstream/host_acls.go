@@ -14,7 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// The pause between two reads of the ACLs is aclPauseFactor times as long as a read, within these limits.
+// The pause between two reads of the ACLs is aclPauseFactor times the duration of a read, but at least minACLPause and at most
+// maxACLPause.
 const (
 	minACLPause    = 5 * time.Second
 	maxACLPause    = 30 * time.Second
@@ -63,8 +64,8 @@ var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavaila
 
 // HostACLs returns the latest ACLs. It returns the same pointer until they change. It waits only if no broker has answered yet.
 //
-// If the account cannot log in or lacks the right, HostACLs returns the last ACLs that kcoord has read. After a start, they are
-// unknown, unless Options.HadHostACLs is false.
+// If kcoord's account cannot log in or may not read the ACLs, HostACLs returns the last ACLs that kcoord has read. If kcoord has
+// read none since it started, the ACLs count as unknown, or as empty if Options.HadHostACLs is false.
 func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	h := &b.hostACLs
 	if set := h.set.Load(); set != nil {

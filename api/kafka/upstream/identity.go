@@ -22,7 +22,7 @@ var ErrOtherBroker = errors.New("the address leads to another broker")
 const (
 	// versionWithIdentity is the first version of ApiVersions in which a broker checks its cluster and node id (KIP-1242).
 	versionWithIdentity = 5
-	// nodeCheckPause is how long brokers are not asked for their node id after a denial, because they log each denial.
+	// nodeCheckPause is how long kcoord stops checking node ids after a broker has denied the request. Brokers log each denial.
 	nodeCheckPause = 10 * time.Minute
 )
 
@@ -88,8 +88,8 @@ func Greet(ask Ask, software Software) (Greeting, error) {
 	return Greeting{software, resp}, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// HasAddress reports whether the brokers are reached over the network. Otherwise Options.Dial leads to a broker inside
-// this process, which no other broker can replace.
+// HasAddress reports whether the brokers are reached over the network. If not, Options.Dial connects to a broker inside this
+// process, so it can never reach a different broker.
 func (b *Broker) HasAddress() bool { return b.o.Addr != "" || b.gateway() }
 
 // CheckIdentity returns an error unless a connection leads to a broker of kcoord's cluster that has this node id. The

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
-// SoftwareName is the client name in ApiVersions requests of kcoord and its commands. If another kcoord gets such a
-// request, its response contains the random id of its process, which is called its instance.
+// SoftwareName is the client name in ApiVersions requests of kcoord and its commands. A kcoord that receives such a request adds
+// the random id of its own process to the response. This id is called the instance.
 const SoftwareName = "kcoord"
 
 // QuorumPrefix is the prefix of a quorum's instance id. All nodes share this id, because they have the same groups.
@@ -40,7 +40,8 @@ func Instance(ctx context.Context, nc net.Conn) (instance string, err error) {
 // leaderTag is the tagged field that tells whether a node of a quorum has a leader.
 const leaderTag = 0x6b636c // "kcl"
 
-// SetHasLeader tells whether this node leads its quorum or reaches the leader. Call it after SetInstance.
+// SetHasLeader adds a tag to the response that says whether this node leads its quorum or reaches the leader. Call it after
+// SetInstance.
 func SetHasLeader(resp *kmsg.ApiVersionsResponse, hasLeader bool) {
 	resp.UnknownTags.Set(leaderTag, strconv.AppendBool(nil, hasLeader))
 }
@@ -48,7 +49,7 @@ func SetHasLeader(resp *kmsg.ApiVersionsResponse, hasLeader bool) {
 // nodeTag is the tagged field with the id of a node in its quorum.
 const nodeTag = 0x6b636e // "kcn"
 
-// SetNode tells which node of a quorum responds. Call it after SetInstance.
+// SetNode adds a tag to the response with the id of the responding node in its quorum. Call it after SetInstance.
 func SetNode(resp *kmsg.ApiVersionsResponse, node int32) {
 	resp.UnknownTags.Set(nodeTag, strconv.AppendInt(nil, int64(node), 10))
 }

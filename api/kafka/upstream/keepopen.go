@@ -73,8 +73,8 @@ func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
 	}
 }
 
-// Missed returns the sorted ids of the running brokers to which the latest attempt to connect has failed. KeepOpen keeps
-// the result current.
+// Missed returns the sorted ids of the brokers that are running, but that the latest connection attempt did not reach. KeepOpen
+// keeps the result current.
 func (m *Markers) Missed() (ids []int32) {
 	for _, id := range m.liveNodes() {
 		if m.node(id).l.cannotConnect.Load() {

@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
-// maxThrottle limits how much longer a link waits for a broker that throttles it.
+// maxThrottle limits the extra time that a link waits when the broker throttles it.
 const maxThrottle = time.Minute
 
 // maxResponse limits the size of a response. A Metadata response of 512 MB describes about ten million partitions.
@@ -200,8 +200,8 @@ func (e connectError) Error() string {
 
 func (e connectError) Unwrap() error { return e.cause }
 
-// renew refreshes the session and the broker's versions when they are due. The session comes first, because a broker
-// accepts only a login after it has expired.
+// renew refreshes the session and the broker's API versions when they are due. It refreshes the session first, because a broker
+// accepts nothing but a login once the session has expired.
 func (l *link) renew(ctx context.Context) error {
 	if !l.renewAt.IsZero() && time.Now().After(l.renewAt) {
 		if err := l.logIn(ctx); err != nil {

@@ -122,8 +122,8 @@ func (l *link) offerMechanism(ctx context.Context, name string) (*kmsg.SASLHands
 	return resp, l.exchange(ctx, req, resp)
 }
 
-// explainMissingLogin replaces the error of a connection's first request if the listener requires SASL. Such a listener
-// answers ApiVersions, and then closes the connection without giving a reason.
+// explainMissingLogin returns a clearer error than err if a connection's first request failed because the listener requires SASL.
+// Such a listener answers ApiVersions, and then closes the connection without giving a reason.
 func (l *link) explainMissingLogin(ctx context.Context, err error) error {
 	if l.mechanism != nil || l.saslVersion < 0 || !exchange.WasClosed(err) {
 		return err

@@ -80,7 +80,8 @@ func (m *Markers) Route(ctx context.Context, topics []string) (map[string]marker
 	return routes, nil
 }
 
-// metadata requests some topics, or all topics for nil, and stores the brokers' addresses. The caller holds routing.
+// metadata requests the metadata of the given topics, or of all topics if topics is nil. It stores the brokers' addresses. The
+// caller must hold the mutex m.routing.
 func (m *Markers) metadata(ctx context.Context, topics []string) (*kmsg.MetadataResponse, error) {
 	resp, err := m.routes.metadata(ctx, topics, nil)
 	switch {
@@ -174,8 +175,8 @@ func (m *Markers) node(id int32) *markerLink {
 	return n
 }
 
-// dial connects to a broker. The broker behind kcoord advertises kcoord's address, so Metadata does not contain that
-// broker's own address.
+// dial connects to a broker. For the broker behind kcoord it cannot use the address in Metadata, because that broker advertises
+// kcoord's address instead of its own.
 func (m *Markers) dial(ctx context.Context, id int32) (net.Conn, error) {
 	m.mu.Lock()
 	addr, known, alone := m.addrs[id], m.addrs[id] != "", len(m.live) == 1

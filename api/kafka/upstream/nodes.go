@@ -111,7 +111,8 @@ func (n *Node) requestCheck() {
 	wait.Signal(n.wake)
 }
 
-// Down returns why the broker cannot be used, or nil. It waits for a running check, unless the broker was already down.
+// Down returns why the broker cannot be used, or nil. If a check is running, Down waits for it to finish, unless the broker was
+// already down.
 func (n *Node) Down(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -134,7 +135,8 @@ func (n *Node) Versions(ctx context.Context) *kmsg.ApiVersionsResponse {
 	return cmp.Or(n.versions, n.b.Versions())
 }
 
-// watch checks the broker until ctx ends. A broker that has left the cluster is only checked on request.
+// watch checks the broker periodically until ctx ends. If the broker has left the cluster, watch checks it only when a check is
+// requested.
 func (n *Node) watch(ctx context.Context) {
 	l := n.b.expecting(n.ID, n.b.newLink(nil))
 	l.dial = func(ctx context.Context) (net.Conn, error) {

@@ -70,10 +70,10 @@ type Options struct {
 	Refresh time.Duration
 	// MaxAge is how long kcoord keeps using its cached topics while the broker cannot be reached. Default: 5 min.
 	MaxAge time.Duration
-	// Timeout limits each connection attempt and each question. Default: 3 s.
+	// Timeout limits each connection attempt and each request to a broker. Default: 3 s.
 	Timeout time.Duration
-	// OnDeleted is called with the names of deleted topics, in its own goroutine. For each name, the map contains the
-	// id of a new topic with this name, or zero if there is none. If OnDeleted returns an error, it is called again one
+	// OnDeleted is called in its own goroutine when topics have been deleted. The map's keys are their names. Each value is the
+	// id of a new topic with the same name, or zero if there is none. If OnDeleted returns an error, it is called again one
 	// refresh interval later. Until it succeeds, new topics with these names are hidden.
 	OnDeleted func(topics map[string][16]byte) error
 }

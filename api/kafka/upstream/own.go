@@ -7,8 +7,8 @@ import (
 	"net"
 )
 
-// LeadsTo reports whether a connection that this process has opened leads to one of its own listeners. If a machine
-// connects to its own address, both ends of the connection have the same address.
+// LeadsTo reports whether a connection that this process has opened leads to its own listener at l. For a listener on a wildcard
+// address, it relies on this: if a machine connects to its own IP address, both ends of the connection have that address.
 func LeadsTo(nc net.Conn, l net.Addr) bool {
 	to, is := nc.RemoteAddr().(*net.TCPAddr)
 	from, isFrom := nc.LocalAddr().(*net.TCPAddr)

@@ -44,7 +44,7 @@ const (
 	extraRetry = 10 * time.Second
 )
 
-// ProducerIDs returns a source of producer ids. The argument embedded must be true for the broker of package embedded.
+// ProducerIDs returns a source of producer ids. Pass true for embedded if the broker is kcoord's embedded broker.
 func (b *Broker) ProducerIDs(embedded bool) *ProducerIDs {
 	p := &ProducerIDs{b: b, withTxnID: embedded}
 	p.version.Store(1)
@@ -62,8 +62,8 @@ func (p *ProducerIDs) link() *link {
 	return l
 }
 
-// Fresh returns up to n producer ids that were never used. It returns at least one id, or an error. If a broker has no
-// ids, because it has lost the controller, the next one is asked.
+// Fresh returns up to n producer ids that were never used. It returns at least one id, or an error. A broker that cannot reach
+// the controller may have no ids. Fresh then asks the next broker.
 func (p *ProducerIDs) Fresh(ctx context.Context, n int) (ids []txn.ProducerID, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

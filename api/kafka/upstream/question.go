@@ -30,10 +30,10 @@ type question struct {
 	done           chan error
 }
 
-// Ask asks the broker for topics. After it returns nil, Asked and AskedID return the topics as they were at some time
-// after the call of Ask. Errors wrap ErrUnavailable.
+// Ask asks the broker for topics. If it returns nil, the methods Asked and AskedID then return the topics as they were at some
+// time after Ask was called. Errors wrap ErrUnavailable.
 //
-// Ask waits at most Options.Timeout, even if a broker hangs, because heartbeats on the same connection wait behind it.
+// Ask waits at most Options.Timeout, even if a broker hangs, because it delays later heartbeats on the same connection.
 func (t *Topics) Ask(ctx context.Context, names []string, ids [][16]byte) error {
 	return t.ask(ctx, &question{names: names, ids: ids})
 }
@@ -79,8 +79,8 @@ func (b *Broker) answer(ctx context.Context, l *link, questions []*question) {
 	}
 }
 
-// answerFromList answers a question about many topics from the list of all topics. It reads the list again if it is too
-// old. So the broker's load is limited, however many such questions arrive.
+// answerFromList uses the cached list of all topics to answer a question about many topics. It refreshes the list only if the
+// list is too old. This limits the broker's load, no matter how many such questions arrive.
 func (b *Broker) answerFromList(ctx context.Context, l *link, q *question) error {
 	maxAge := maxListAge
 	if q.wantsAll {
@@ -95,7 +95,8 @@ func (b *Broker) answerFromList(ctx context.Context, l *link, q *question) error
 	return unknown.errorFor(q)
 }
 
-// askBrokers asks for topics and updates the view. It also asks a second broker, because the first one may lag.
+// askBrokers asks a broker about topics, and updates kcoord's view of them. It also asks a second broker, because the first one
+// may be out of date.
 func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
 	if len(names)+len(ids) == 0 {
 		return unknown, nil

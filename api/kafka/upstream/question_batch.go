@@ -28,7 +28,7 @@ func inBatches(questions []*question) (batches []*questionBatch) {
 	return batches
 }
 
-// sizeWith returns the largest size that a set can have after keys are added.
+// sizeWith returns an upper bound for the size of set after keys are added to it.
 func sizeWith[K comparable](set map[K]bool, keys []K) int {
 	size := len(set)
 	for _, key := range keys {

@@ -108,7 +108,7 @@ func (b *Broker) confirmDeleted(ctx context.Context, l *link, brokers []kmsg.Met
 	b.reportDeleted(ctx, deleted, "topics were deleted")
 }
 
-// reportDeleted calls OnDeleted in a goroutine until it succeeds or the Broker is closed.
+// reportDeleted starts a goroutine that retries OnDeleted until the call succeeds or the Broker is closed.
 func (b *Broker) reportDeleted(ctx context.Context, topics map[string][16]byte, message string) {
 	if len(topics) == 0 {
 		return

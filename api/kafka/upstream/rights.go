@@ -119,7 +119,8 @@ func (d *denials) observe(resp kmsg.Response) {
 	}
 }
 
-// The rights on groups and transactional ids, with the effect if they are missing.
+// These texts complete the message "kcoord's account lacks the right ...". Each names a right on groups or transactional ids, and
+// what fails without it.
 const (
 	describeGroups = "Describe on some groups, so it cannot move them, and only their clients can look them up"
 	describeTxns   = "Describe on some transactional ids, so it cannot move them, and only their clients can look them up"
@@ -172,7 +173,8 @@ func (d *denials) observeNames(resp kmsg.Response) {
 	}
 }
 
-// record logs the first denial of a right, and forgets the denial once the broker allows the same request.
+// record tracks the error code of a request that needs the right r. It logs the first denial of the right. It forgets the denial
+// once the broker allows the request for the same topic.
 //
 // REQUIRES: mu held.
 func (d *denials) record(r Right, topic string, code int16) {

@@ -15,7 +15,8 @@ const (
 	skipFailedFor = 10 * time.Second       // by default, Kafka lists a dead broker for 9 s
 )
 
-// secondLink asks a live broker other than the one that refreshes the view. It is not safe for concurrent use.
+// secondLink sends requests to a second live broker, not the one from which the view of the topics is refreshed. It is not safe
+// for concurrent use.
 type secondLink struct {
 	link     *link
 	addr     string // the current broker, or the one to try first

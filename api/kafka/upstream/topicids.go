@@ -39,7 +39,8 @@ func (t *Topics) AskID(ctx context.Context, name string) ([16]byte, error) {
 	return t.ID(name), nil
 }
 
-// vanishedWait is how long AskID waits for the proof that a topic was deleted, or for a new topic of its name.
+// vanishedWait is how long AskID waits after a topic has vanished. It waits for proof that the topic was deleted, or for a new
+// topic with the same name.
 const vanishedWait = 5 * time.Second
 
 func (t *Topics) hasJustVanished(name string) bool {

@@ -14,8 +14,8 @@ const (
 	confirmAfterNoTopic = 5 // if the responses contain no topics at all
 )
 
-// deniedPause is how many refreshes pass before kcoord asks again for a topic that its account may not describe. The
-// broker logs each denied question.
+// deniedPause is how many refreshes pass before kcoord asks again for a topic that its account may not describe. The pause exists
+// because the broker logs each denied request.
 const deniedPause = 30
 
 // Topic is one of the broker's topics.
@@ -28,8 +28,8 @@ type Topic struct {
 // Has reports whether the topic has a partition with this number.
 func (t *Topic) Has(partition int32) bool { return partition >= 0 && partition < t.Partitions }
 
-// Topics is a view of the broker's topics. Find and FindID never wait. If they return nil, call Ask, and then Asked or
-// AskedID.
+// Topics is a view of the broker's topics. Find and FindID never wait. If they return nil, call Ask to query the broker. Then get
+// the topic from Asked or AskedID.
 type Topics struct {
 	b       *Broker
 	catalog atomic.Pointer[group.Catalog]
@@ -45,7 +45,7 @@ type Topics struct {
 
 	verification verification
 
-	// Only Broker.run uses these fields, except down and missing, which mu guards.
+	// Only Broker.run uses the following fields. The exceptions are down and missing, which are guarded by mu.
 	cluster     string
 	refreshed   time.Time
 	down        error // the error of the latest refresh, or nil
@@ -58,7 +58,8 @@ type Topics struct {
 	catalogChanges map[string]group.Topic
 }
 
-// missingTopic is a topic that the latest complete responses did not contain, or whose name has a disputed id.
+// missingTopic is a topic that the latest complete responses did not contain. A topic also counts as missing if a response gives
+// it a new id that the live brokers do not confirm.
 type missingTopic struct {
 	topic     *Topic
 	since     time.Time

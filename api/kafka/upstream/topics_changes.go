@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// changes tracks the topics that clients have changed through kcoord, until the view can be trusted again. Topics.mu
-// guards it.
+// changes tracks the topics that clients have changed through kcoord. It tracks each topic until kcoord's cached view of it can
+// be trusted again. Topics.mu guards it.
 type changes struct {
 	count     uint64
 	refreshed uint64 // the count when the latest completed refresh began
@@ -100,11 +100,11 @@ func (c *changes) endDoubts() {
 	clear(c.byName)
 }
 
-// ChangedByName must be called after the broker has changed or deleted topics for a client. It starts a refresh, and
-// Find and FindID return nil for these topics until that has ended.
+// ChangedByName must be called after the broker has changed or deleted topics for a client. It starts a refresh. Until that
+// refresh has ended, Find and FindID return nil for these topics.
 //
-// A broker may respond before its metadata shows the change. A client may delete a topic, create it again and commit to
-// it, and this commit must not count for the old topic. So after a deletion, Find returns nil for at least a second.
+// A broker may respond before its metadata shows the change. A client may delete a topic, create it again and commit to it, and
+// this commit must not count for the old topic. So after a deletion, Find returns nil for at least a second.
 func (t *Topics) ChangedByName(names []string, deleted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -34,7 +34,8 @@ func (t *Topics) askHedged(ctx context.Context, names []string) error {
 	return err
 }
 
-// answerHedges answers the questions of askHedged. It never changes the view.
+// answerHedges answers the questions that askHedged repeats to a second broker when the first answer is late. It never changes
+// kcoord's view of the topics.
 func (b *Broker) answerHedges(ctx context.Context) {
 	l := b.newSecondLink()
 	defer l.close()

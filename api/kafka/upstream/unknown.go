@@ -14,8 +14,8 @@ var errMissing = errors.New("the response does not contain the topic")
 
 var errDeleting = errors.New("its offsets are still being deleted")
 
-// unknownTopics contains the topics that a response could not describe, with the reason. Only questions about these
-// topics fail. Other questions that share the request do not.
+// unknownTopics contains the topics that a response could not describe, each with the reason. Several questions (calls of Ask)
+// can share one request. Only the questions about these topics fail.
 type unknownTopics struct {
 	names map[string]error
 	ids   map[[16]byte]error

@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// parseTopics returns the topics of a response that exist, and the names of those that do not. If the response has
-// another error for a topic, parseTopics adds the topic to the argument unknown.
+// parseTopics returns the existing topics in a response, and the names of the topics that do not exist. If the response has any
+// other error for a topic, parseTopics adds that topic to *unknown.
 func parseTopics(resp *kmsg.MetadataResponse, unknown *unknownTopics) (found []*Topic, absent []string) {
 	for i := range resp.Topics {
 		rt := &resp.Topics[i]
@@ -114,8 +114,8 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start ref
 	return replaced, suspects
 }
 
-// updateSuspects updates the view with a response about topics that may have been deleted. It returns the topics whose
-// name has another id now, and those that do not exist. The others still exist, or are checked again later.
+// updateSuspects updates the view with a response about topics that may have been deleted. It returns the topics that now have a
+// different id, and the topics that do not exist. All other suspects either still exist or are checked again later.
 func (t *Topics) updateSuspects(resp *kmsg.MetadataResponse, suspects []string) (replaced, deleted map[string][16]byte) {
 	var unknown unknownTopics
 	found, absent := parseTopics(resp, &unknown)
@@ -159,7 +159,7 @@ func (t *Topics) deletionReported(names []string) {
 	}
 }
 
-// deletingAmong returns those of the names that are hidden until their deletion is reported.
+// deletingAmong returns the topics in names that the view hides because their deletion is still being reported.
 func (t *Topics) deletingAmong(names []string) (unknown unknownTopics) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

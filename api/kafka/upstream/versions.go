@@ -22,7 +22,8 @@ const (
 	fallbackAge = 5 * time.Minute
 )
 
-// allVersions are the versions of ApiVersions that links send. Version 4 shows all features, 3 some of them, and 0 none.
+// allVersions are the versions of ApiVersions that links send. The response shows all of the broker's features in version 4, some
+// of them in version 3, and none in version 0.
 var allVersions = []int16{4, 3, 0}
 
 // fallback remembers which versions of ApiVersions a cluster tolerates. Kafka answers an unknown version with an error, but
@@ -122,7 +123,7 @@ func (l *link) startWithOldest(ctx context.Context, versions []int16) error {
 	return l.requestVersions(ctx, versions)
 }
 
-// requestVersions sends the first of some versions of ApiVersions that the broker supports, and applies the response.
+// requestVersions sends ApiVersions in each of the given versions until the broker supports one, and applies that response.
 func (l *link) requestVersions(ctx context.Context, versions []int16) (err error) {
 	var resp *kmsg.ApiVersionsResponse
 	for _, version := range versions {

@@ -7,8 +7,8 @@ const (
 	MaxBufferMemory = 512 << 20
 )
 
-// reserve replaces the reservation for the current buffer by one for a buffer of this size. If there is not enough
-// memory, it returns an error and does not wait. Otherwise connections could wait for each other's buffers forever.
+// reserve changes the memory reserved for the read buffer to fit a buffer of this size. If there is not enough memory, it returns
+// an error at once. If it waited, connections could wait for each other's buffers forever.
 func (r *Reader) reserve(size int) error {
 	if r.Memory == nil || size <= freeBuffer && r.reserved == 0 {
 		return nil

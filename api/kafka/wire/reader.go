@@ -123,8 +123,8 @@ func (r *Reader) HasArrivedAfter(n int) bool {
 	return r.end-r.start > n
 }
 
-// readArrived reads bytes that have already arrived, without waiting for more. So slow senders do not occupy a large
-// buffer. It leaves errors and the end of the stream to the next ordinary read.
+// readArrived reads the bytes that have already arrived. It does not wait for more, so that slow senders do not occupy a large
+// buffer. It does not report an error or the end of the stream: the next ordinary read does that.
 func (r *Reader) readArrived(b []byte) (n int) {
 	if tls, ok := r.Src.(interface{ ReadArrived([]byte) int }); ok {
 		n = tls.ReadArrived(b)

@@ -14,8 +14,8 @@ import (
 // the length.
 const MaxStringLen = math.MaxInt16
 
-// DecodeRequest reads a request in the version that req has. As in Kafka, invalid UTF-8 becomes U+FFFD. Records are
-// read in the same way, so a group keeps its name after a restart.
+// DecodeRequest decodes body into req, in the version that is set in req. As in Kafka, invalid UTF-8 becomes U+FFFD. Strings in
+// stored records get the same replacement when they are read, so a group keeps its name after a restart.
 func DecodeRequest(req kmsg.Request, body []byte) error {
 	if _, ok := Validate(req.Key(), req.GetVersion(), req.IsFlexible(), body); !ok {
 		return ErrMalformed

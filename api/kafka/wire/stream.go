@@ -71,8 +71,8 @@ func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
 	return got + more, err
 }
 
-// writeArrived writes prefix, and as many of the next n bytes as have already arrived. It uses a single write, so that
-// the receiver wakes up once for a frame and not once for each buffer.
+// writeArrived writes prefix, and as many of the next n bytes as have already arrived. It uses a single write, so that the
+// receiver wakes up once per frame instead of once per buffer.
 func (r *Reader) writeArrived(dst io.Writer, prefix []byte, n int) (int, error) {
 	b := r.buf[r.start:min(r.end, r.start+n)]
 	r.Discard(len(b))

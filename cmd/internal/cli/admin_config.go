@@ -17,7 +17,8 @@ func AdminOf(c config.Config) *AdminFlags {
 	return &AdminFlags{Admin: dialAddress(c.Admin), tlsFlags: tlsFromEnv(), serverSSL: c.AdminSSL}
 }
 
-// readConfig applies --config, once. As for a server, --admin and KCOORD_ADMIN override the file's address.
+// readConfig applies the file named by --config, at most once. --admin and KCOORD_ADMIN override the address in the file, as they
+// do for a server.
 func (a *AdminFlags) readConfig() error {
 	if a.Config == "" || a.hasReadConfig {
 		return nil
@@ -38,7 +39,8 @@ func (a *AdminFlags) readConfig() error {
 	return nil
 }
 
-// dialAddress returns the address at which this machine reaches a listener. A wildcard, also [::], includes 127.0.0.1.
+// dialAddress returns the address at which this machine reaches a listener. If the host is a wildcard, it uses 127.0.0.1, which
+// works even for [::].
 func dialAddress(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
 	if err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {

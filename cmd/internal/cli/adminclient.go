@@ -140,7 +140,7 @@ func userName() string {
 	return fmt.Sprintf("uid %d", os.Getuid())
 }
 
-// silentServer matches gRPC's errors after its time to set up a connection has passed.
+// silentServer matches the errors that gRPC returns if setting up a connection times out.
 var silentServer = regexp.MustCompile(`^connection error: .*(server preface|handshake failed): .*(use of closed network connection|deadline exceeded|i/o timeout)`)
 
 // ConvertError converts a gRPC error to an error with a message for users and the right exit code. Other errors are
@@ -199,7 +199,7 @@ func (a *AdminFlags) Print(resp proto.Message, t *table.Table, empty string) err
 	return a.PrintTable(t, empty)
 }
 
-// PrintTable prints a table, or the message empty if the table has no rows.
+// PrintTable prints a table. If the table has no rows, it prints the given message instead.
 func (a *AdminFlags) PrintTable(t *table.Table, empty string) error {
 	if t.Len() == 0 {
 		_, err := fmt.Println(empty)

@@ -19,8 +19,8 @@ type ChangeFlags struct {
 
 const needsYes = "Nothing was changed. To %s, add --yes.\n"
 
-// Confirm reports whether to make a change after its plan was printed. On a terminal it asks the user. The argument
-// change describes the change for this question, for example "delete 2 groups".
+// Confirm reports whether to make a change after its plan was printed. On a terminal it asks the user. The last argument is the
+// text of the question, for example "delete 2 groups".
 func (f *ChangeFlags) Confirm(ctx context.Context, a *AdminFlags, change string) (bool, error) {
 	switch {
 	case f.Yes:

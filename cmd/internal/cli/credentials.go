@@ -61,7 +61,8 @@ func (a *AdminFlags) ConnectionFlags() string {
 
 func (a *AdminFlags) hasTLS() bool { return a.tlsFlags != tlsFlags{} || a.serverSSL.HasKeystore() }
 
-// flagsOfSettings replaces settings with the matching flags in the errors of package ssl.
+// flagsOfSettings rewrites the error messages of package ssl. It replaces the name of each setting with the matching flag or
+// environment variable.
 var flagsOfSettings = strings.NewReplacer(
 	"ssl.truststore.location", "--tls-ca", "ssl.keystore.location", "--tls-cert", "ssl.key.location", "--tls-key",
 	"ssl.truststore.password", "KCOORD_TLS_PASSWORD", "ssl.keystore.password", "KCOORD_TLS_PASSWORD", "ssl.key.password", "KCOORD_TLS_PASSWORD")

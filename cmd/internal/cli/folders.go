@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// Folders reads the coordinators' topics in the log folders of brokers, and shows its progress.
+// Folders reads the coordinators' topics from the log folders of brokers, and shows how far the read has come.
 type Folders struct {
 	logdir.Reader
 	*Progress

@@ -45,7 +45,8 @@ func IsPartial(g *adminpb.ListedGroup) bool {
 	return g.GetUncommittedPartitions()+g.GetUnknownPartitions() > 0
 }
 
-// WarnOfLag explains the column LOST of a list, and names a group whose lag is not fully known.
+// WarnOfLag prints notes about a list of groups to stderr. It explains the column LOST if a group has lost records. It also warns
+// if the lag of some groups is not fully known, and names one of them.
 func WarnOfLag(groups []*adminpb.ListedGroup) {
 	if slices.ContainsFunc(groups, HasLost) {
 		fmt.Fprintln(os.Stderr, lostNote)

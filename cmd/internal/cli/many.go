@@ -26,8 +26,8 @@ type groupRequest interface {
 	GetGroup() string
 }
 
-// ChangeEach calls change for each item, and shows the progress. It goes on after the failure of one item, but not after an
-// interrupt or if kcoord stops answering. It passes each outcome to use, and returns an error if it has not tried all items.
+// ChangeEach calls change for each item, and shows the progress. It continues if one item fails, but stops after an interrupt or
+// if kcoord no longer answers. It passes each outcome to the function use, and returns an error if it has not tried all items.
 func ChangeEach[Item groupRequest](ctx context.Context, step string, items []Item, change func(context.Context, Item) (mirrorProblem string, _ error), use func(Item, error)) error {
 	const mostUnavailable = 100 // in a row; each may have waited for a broker
 	type outcome struct {

@@ -25,7 +25,8 @@ const (
 // server, which may run another release, so only their text identifies them.
 var unknownGroup = regexp.MustCompile(`(?:there is no group|no group (?:of kcoord )?matches|the broker owns group|the history of group|kcoord does not have) ("(?:[^"\\]|\\.)*")(?: to copy| whose offsets could be shifted)?`)
 
-// SuggestGroups adds a similar name to each unknown group in the error of a command. The exit code stays the same.
+// SuggestGroups extends the error of a command. After each unknown group that the error mentions, it suggests a group with a
+// similar name. The exit code stays the same.
 func (a *AdminFlags) SuggestGroups(ctx context.Context, err error) error {
 	ctx, cancel := context.WithTimeout(ctx, suggestionTimeout)
 	defer cancel()

@@ -105,7 +105,7 @@ func messageNode(m protoreflect.Message) *yaml.Node {
 	return n
 }
 
-// isOmitted reports whether a field of a oneof is not set. Optional fields belong to a oneof, too.
+// isOmitted reports whether a field belongs to a oneof and is not set. Protobuf treats an optional field as part of a oneof, too.
 func isOmitted(f protoreflect.FieldDescriptor, m protoreflect.Message) bool {
 	return f.ContainingOneof() != nil && !m.Has(f)
 }
@@ -177,7 +177,7 @@ func writeJSON(b *bytes.Buffer, n *yaml.Node) {
 	}
 }
 
-// PrintResult prints a struct as JSON or YAML, or else the text for users.
+// PrintResult prints the struct data if the output format is JSON or YAML. For any other format, it prints text.
 func PrintResult(w io.Writer, output string, data any, text string) error {
 	if a := (AdminFlags{Output: output}); !a.IsData() {
 		_, err := io.WriteString(w, text)

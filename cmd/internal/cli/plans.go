@@ -33,7 +33,8 @@ func ConfirmAndApply(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans .
 	return ApplyIfConfirmed(ctx, a, f, plans...)
 }
 
-// ApplyIfConfirmed checks plans that kcoord has just made and that were printed. It applies them if that is confirmed.
+// ApplyIfConfirmed checks plans, and applies them if the user confirms. It is for plans that kcoord has just made, and that the
+// caller has already printed.
 func ApplyIfConfirmed(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans ...*adminpb.OffsetsPlan) error {
 	if err := CheckPlans(ctx, a, plans, f.DryRun); err != nil {
 		return err
@@ -244,7 +245,7 @@ func (a API) apply(ctx context.Context, plan *adminpb.OffsetsPlan) (mirrorProble
 	return resp.GetMirrorProblem(), err
 }
 
-// WarnOfMirror prints a warning unless the problem is empty.
+// WarnOfMirror warns that the broker may still have the old offsets of a group. It prints nothing if problem is empty.
 func WarnOfMirror(group, problem string) { PrintWarnings(mirrorWarning(group, problem)) }
 
 func mirrorWarning(group, problem string) []string {

@@ -46,7 +46,8 @@ type NewQuorum struct {
 	DirectoryID string `yaml:"directory_id"`
 }
 
-// NewQuorumOf returns the ids in a membership, or nil for a single kcoord.
+// NewQuorumOf returns the cluster id, node id and directory id of a membership. It returns nil if m is nil, which means that
+// kcoord runs without a quorum.
 func NewQuorumOf(m *datafolder.Membership) *NewQuorum {
 	if m == nil {
 		return nil

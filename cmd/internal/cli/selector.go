@@ -65,7 +65,7 @@ func (s *Selector) Select(noun string, listed []string) (names []string, _ error
 	return slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return !s.Matches(name) }), nil
 }
 
-// CheckEachMatches fails if a pattern matches none of the names. Unlike Select, it makes no exception for '.*'.
+// CheckEachMatches fails if a pattern matches none of the names. Unlike Select, it fails even if that pattern is '.*'.
 func (s *Selector) CheckEachMatches(noun string, names []string) error {
 	for i, re := range s.compiled {
 		if !slices.ContainsFunc(names, re.Match) {

@@ -31,7 +31,8 @@ func (f *ServerFlags) Load(defaults []config.Setting, more ...config.Setting) (c
 	return f.load(config.Sources{Defaults: defaults}, more)
 }
 
-// LoadForStart is Load for the commands on which the start of a node depends. See config.Sources.MustStart.
+// LoadForStart is like Load, but for commands that must succeed before a node can start. It tolerates some errors in the files:
+// see config.Sources.MustStart.
 func (f *ServerFlags) LoadForStart(more ...config.Setting) (config.Config, error) {
 	return f.load(config.Sources{MustStart: true}, more)
 }

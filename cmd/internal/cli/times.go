@@ -28,7 +28,8 @@ func ParseTime(flag, value string, now time.Time) (time.Time, error) {
 	return at, nil
 }
 
-// ParsePast is like ParseTime. It returns milliseconds since 1970, and at least 1, because 0 means "no time" in requests.
+// ParsePast is like ParseTime, but returns milliseconds since 1970. The result is at least 1, because 0 means "no time" in
+// requests.
 func ParsePast(flag, value string, now time.Time) (millis int64, _ error) {
 	at, err := ParseTime(flag, value, now)
 	return max(at.UnixMilli(), 1), err

@@ -11,7 +11,7 @@ import (
 // maxPartitions limits the memory that a mistyped range can take.
 const maxPartitions = 1 << 20
 
-// ParseTopics parses the values of --topic, which have the form TOPIC, TOPIC,TOPIC or TOPIC:0-2,5.
+// ParseTopics parses the values of --topic. Each value has one of the forms "TOPIC", "TOPIC,TOPIC" and "TOPIC:0-2,5".
 func ParseTopics(args []string) ([]*adminpb.TopicPartitions, error) {
 	var selected []*adminpb.TopicPartitions
 	for _, arg := range args {

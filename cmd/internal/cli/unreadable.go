@@ -12,8 +12,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// PrintQuarantined prints resp as data, or a paragraph for each record: a table would be too narrow for the
-// descriptions. The keys of records are ids, and noun says what they identify.
+// PrintQuarantined prints resp if the flags ask for machine-readable output. Otherwise it prints a paragraph for each record,
+// because a table would be too narrow for the descriptions. The keys of the map records are ids, and noun says what kind of thing
+// they identify.
 func (a *AdminFlags) PrintQuarantined(resp proto.Message, noun string, records map[string][]*adminpb.UnreadableRecord) error {
 	if a.IsData() {
 		return a.PrintData(resp)

@@ -16,7 +16,8 @@ import (
 type limit struct {
 	// exceeds reports whether the first value allows something that the second one does not.
 	exceeds func(a, b string) bool
-	// direction is "higher" or "lower" if kcoord takes a broker's more generous value. Otherwise it is empty.
+	// direction says which values are more generous: "higher" or "lower". It is empty unless kcoord adopts a broker's more
+	// generous value for this setting.
 	direction string
 	// unknown is the value that kcoord uses until a broker has answered. It is empty if the default cannot harm a client
 	// meanwhile.
@@ -110,8 +111,8 @@ func (b Brokers) groupBatchBytes() (most int) {
 	return cmp.Or(b.OffsetsBatchBytes, most)
 }
 
-// lowestMaxIdle returns how long all brokers keep an idle connection, or 0 if one of them does not show that. The result is at
-// most Kafka's default, because a firewall may end idle connections too.
+// lowestMaxIdle returns the lowest connections.max.idle.ms of all brokers, or 0 if one of them does not show the setting. The
+// result is at most Kafka's default, because a firewall may end idle connections too.
 func (b Brokers) lowestMaxIdle() time.Duration {
 	if b.IsPending || b.IsRefused || len(b.Values) == 0 {
 		return 0
@@ -217,7 +218,7 @@ type Difference struct {
 	IsHidden   bool   // a broker does not show its value, so Text only says what follows from that
 }
 
-// Differences compares the settings with those of the brokers. A broker that lacks a key does not count for it.
+// Differences compares kcoord's settings with those of the brokers. For each setting, it skips the brokers that lack it.
 func (c Config) Differences(b Brokers) (all []Difference) {
 	for _, name := range SharedKeys() {
 		k := byName[name]

@@ -13,7 +13,7 @@ type clientAlias struct {
 	// rivals are other keys that set the same thing as key. The alias is ignored if key or a rival is set, as in a file that
 	// serves both Java and librdkafka.
 	rivals []string
-	// options turns a value into options of a JAAS entry, if key is jaasKey.
+	// options converts the alias's value into the options of a JAAS entry. It is used only if the field key is jaasKey.
 	options func(value string) string
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/suggest"
 )
 
-// accountPrefix turns the key of a Kafka client into the key of kcoord's account.
+// accountPrefix is put before the name of a Kafka client's setting to get the same setting for kcoord's account.
 const accountPrefix = "upstream."
 
 // clientFile is the properties file of a Kafka client, for Java or for librdkafka. The zero value stands for no file.
@@ -155,7 +155,7 @@ func (f *clientFile) use(a clientAlias, s Setting) error {
 	return nil
 }
 
-// plausibleKey matches keys, but no line of a PEM text.
+// plausibleKey matches the names of settings, but not the lines of a PEM text.
 var plausibleKey = regexp.MustCompile(`^([a-z_]+|[A-Z_]+|.*\..*)$`)
 
 // nameUnknown describes an unknown key for a message. If the key may be a part of a secret, it gives only the line number.
@@ -173,7 +173,8 @@ func (f *clientFile) nameUnknown(s Setting) string {
 	return ShownKey(s.Key) + suggest.Hint(s.Key, slices.Values(known))
 }
 
-// followsEmptySecret reports whether an entry may be a password that was wrapped to the next line.
+// followsEmptySecret reports whether an entry comes directly after a secret setting with an empty value. The entry may then be a
+// password that was wrapped to the next line.
 func (f *clientFile) followsEmptySecret(s Setting) bool {
 	i := slices.IndexFunc(f.entries, func(e Setting) bool { return e.Source == s.Source })
 	if i <= 0 {
@@ -192,7 +193,8 @@ func (f *clientFile) explainError(err error) error {
 	return fmt.Errorf("%w; %s", err, strings.Join(f.warnings, "; "))
 }
 
-// warnOfOtherServers warns if the environment or another file overrides the file's addresses. A flag does that on purpose.
+// warnOfOtherServers warns if the environment or another file overrides the broker addresses in this file. It does not warn if a
+// flag overrides them, because that is intentional.
 func (f *clientFile) warnOfOtherServers(effective Setting) {
 	if effective.clientKey != "" || effective.Value == "" || strings.HasPrefix(effective.Source, "as --") {
 		return
@@ -227,7 +229,7 @@ func isClientFile(settings []Setting) (isClient bool) {
 	return isClient
 }
 
-// misplacedClientFile says what to do with a client's file that was named with another flag.
+// misplacedClientFile returns the advice for a user who has passed a Kafka client's properties file to the wrong flag.
 func misplacedClientFile(file, flag string) string {
 	return fmt.Sprintf("%s has the settings of a Kafka client, which %s does not read: name it with --command-config, "+
 		"or for kcoord serve, set them as upstream.* settings", file, flag)

@@ -328,8 +328,8 @@ func (c *Config) checkOrder() error {
 	return nil
 }
 
-// effective returns the setting of a key. If the key is not set, it returns the default, which has no source. The
-// key of a listener falls back to the key without the prefix.
+// effective returns the setting of a key. If a key with a listener's prefix is not set, the same key without the prefix applies.
+// If neither is set, effective returns the default, which has no source.
 func effective(settings map[string]Setting, key string) Setting {
 	if s, ok := settings[key]; ok {
 		return s

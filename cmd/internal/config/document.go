@@ -148,7 +148,8 @@ func (d *document) section(keys []Key) {
 	}
 }
 
-// kafkaSection describes only the keys that need more than Kafka's documentation, and names the others.
+// kafkaSection writes a section about Kafka's keys. It describes only the keys in special, for which Kafka's documentation is not
+// enough. It lists the other keys by name.
 func (d *document) kafkaSection(keys []Key, special ...string) {
 	var described []Key
 	var names []string

@@ -68,7 +68,7 @@ func (k *Key) doubt(value string) string {
 	return ""
 }
 
-// warnings describes a placeholder that stays in the value, or a value that is probably a mistake. They do not show the
+// warnings returns a warning if the value has an unresolved placeholder, or is probably a mistake. The warning does not show the
 // value, which may be a secret.
 func (s Setting) warnings(k *Key) []string {
 	s.Key = cmp.Or(s.clientKey, s.Key)

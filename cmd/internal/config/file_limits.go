@@ -7,14 +7,15 @@ import (
 	"github.com/kcoord/kcoord/internal/topicregex"
 )
 
-// The limits of a file with settings, in addition to textfile.Settings. docs/reference/limits.md lists those that users may reach.
+// These limits apply to a configuration file, in addition to the limits in textfile.Settings. docs/reference/limits.md lists the
+// ones that users may reach.
 const (
 	maxKeys        = 10_000
 	maxKeyBytes    = 1000 // in YAML, together with the keys above it
 	maxYAMLEntries = 200_000
-	// maxProvidedBytes limits the files that config providers read and the values that they insert, together.
+	// maxProvidedBytes limits the total size of the files that config providers read plus the values that they insert.
 	maxProvidedBytes = 16 << 20
-	// maxAllowlistsSize limits the patterns of all config providers together. See topicregex.Size.
+	// maxAllowlistsSize limits the total size of the allowlist patterns of all config providers, as topicregex.Size measures it.
 	maxAllowlistsSize = 30_000
 
 	maxAddresses = 2000
@@ -28,7 +29,7 @@ var (
 	errTooMuchProvided = textfile.Exceeded("the placeholders' files and values are larger than the limit of %d MiB", maxProvidedBytes>>20)
 )
 
-// checkListSize limits the lists that cost far more than their bytes: patterns are compiled, and addresses are compared
+// checkListSize limits the size of lists that are expensive to process: patterns must be compiled, and addresses must be compared
 // in pairs.
 func (k *Key) checkListSize(list string) error {
 	if k.form == addressList && strings.Count(list, ",") >= maxAddresses {

@@ -155,7 +155,8 @@ type timeUnit struct {
 	name string
 }
 
-// unitOf returns the unit with which the name of a duration ends. It is zero for other keys.
+// unitOf returns the unit of a duration key, which is the suffix of the key's name (.ms or .minutes). For other keys it returns
+// the zero value.
 func unitOf(name string) timeUnit {
 	switch {
 	case strings.HasSuffix(name, ".ms"):
@@ -219,7 +220,7 @@ func choice[T ~string](name string, field func(*Config) *T, doc string, values .
 	}
 }
 
-// address returns a key for HOST:PORT. It can be empty if the default is empty.
+// address returns a key for HOST:PORT. The key's value may be empty only if its default is empty.
 func address(name, def string, field func(*Config) *string, doc string) Key {
 	allowed := "HOST:PORT"
 	if def == "" {
@@ -278,7 +279,8 @@ func secret(name, allowed string, field func(*Config) *string, doc string) Key {
 	return k
 }
 
-// path returns a key for the path of a file. It refuses PEM text, which errors about the file would show.
+// path returns a key for the path of a file. The key refuses PEM text as its value, because errors about the file would print
+// that text.
 func path(name string, field func(*Config) *string, doc string) Key {
 	return Key{Name: name, Allowed: "a path or empty", Doc: doc, parse: func(c *Config, s string) error {
 		if strings.Contains(s, "-----BEGIN") {

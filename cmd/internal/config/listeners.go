@@ -84,7 +84,7 @@ func listenerKeys() []Key {
 	}
 }
 
-// endpoints returns a key for a list of NAME://HOST:PORT.
+// endpoints defines a setting whose value is a list of NAME://HOST:PORT.
 func endpoints(name string, field func(*Config) *[]namedAddress, doc string) Key {
 	return Key{
 		Name: name, Allowed: "a comma-separated list of NAME://HOST:PORT with different names, or empty", Doc: doc, form: addressList,
@@ -169,7 +169,8 @@ func (c *Config) resolveAddresses() error {
 	return cmp.Or(c.applyShortForm("listen", "listeners", &first.Listen), c.applyShortForm("advertise", "advertised.listeners", &first.Advertise))
 }
 
-// applyShortForm lets listen or advertise replace the address of the only listener. The protocol stays the same.
+// applyShortForm applies the setting "listen" or "advertise", which replaces the address of the only listener. The listener's
+// protocol stays the same.
 func (c *Config) applyShortForm(shortKey, listKey string, address *string) error {
 	short, list := c.setting(shortKey), c.setting(listKey)
 	value := strings.TrimSpace(short.Value)
@@ -205,7 +206,7 @@ func (c *Config) configure(l *Listener, isFirst bool) error {
 			}
 		}
 	}
-	// Errors name the listener's own keys if it has its own key store, trust store or login.
+	// If the listener has its own key store, trust store or login, error messages must name the keys with the listener's prefix.
 	for _, f := range []sslFamily{listenerSSL, upstreamSSL, issuerSSL} {
 		mine, general := *f.of(&own), *f.of(c)
 		mine.ClientAuth = general.ClientAuth

@@ -14,8 +14,9 @@ func isPath(key string) bool {
 		strings.HasSuffix(key, ".keytab")
 }
 
-// expandHome replaces ~ at the beginning of a path. No shell does that for files, or for a flag such as --data=~/x.
-// It refuses a path that begins with a variable, because kcoord would create a folder with the variable's name.
+// expandHome replaces ~ at the beginning of a path. The shell does not expand ~ inside a settings file, or in a flag such as
+// --data=~/x. expandHome refuses a path that begins with a variable, because kcoord would create a folder with the variable's
+// name.
 func expandHome(s Setting) Setting {
 	if isPath(s.Key) && strings.HasPrefix(s.Value, "$") && s.err == nil {
 		reason := cmp.Or(s.unresolved, "kcoord does not expand variables")

@@ -89,7 +89,7 @@ var scheme = regexp.MustCompile(`^[\w.%-]*://`)
 // WithoutScheme removes a prefix such as SASL_SSL:// from a broker's address. Kafka's clients ignore it too.
 func WithoutScheme(address string) string { return scheme.ReplaceAllString(address, "") }
 
-// upstream returns the key for the addresses of brokers.
+// upstream defines the setting that lists the addresses of brokers.
 func upstream(doc string) Key {
 	return Key{
 		Name: "upstream.bootstrap.servers", Allowed: "a comma-separated list of HOST:PORT, or empty", Doc: doc, form: addressList,

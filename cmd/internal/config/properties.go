@@ -104,7 +104,8 @@ func referencedKeys(s Setting) []string {
 	return nil
 }
 
-// followReferences replaces the references in yaml with the values of their keys.
+// followReferences resolves the settings in yaml that refer to a key of the properties file. It replaces each reference with the
+// value of that key.
 func followReferences(yaml, properties []Setting) {
 	for i, s := range yaml {
 		keys, at := referencedKeys(s), -1

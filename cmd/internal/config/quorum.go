@@ -49,7 +49,7 @@ func ParseVoter(s string) (Voter, error) {
 	return Voter{int32(n), address}, nil
 }
 
-// isReachable reports whether an address names one host and one port.
+// isReachable reports whether an address is valid and specific: its host is not a wildcard, and its port is not 0.
 func isReachable(address string) bool {
 	at, err := parseAddress(address)
 	return err == nil && at.Port != 0 && !isWildcard(at.Host)

@@ -33,10 +33,11 @@ func ShownSetting(setting string) string {
 // maxShownBytes is how much of a wrong key or value an error repeats.
 const maxShownBytes = 200
 
-// keyStart matches a text up to the first place where a value could begin.
+// keyStart matches the start of a mistyped key, up to the first place where a secret value could begin.
 var keyStart = regexp.MustCompile(`^([\w.-]*?(password|secret)|[\w.-]*)`)
 
-// ShownKey truncates a mistyped key for an error. After a wrong separator, the key may contain a secret value.
+// ShownKey truncates a mistyped key for an error message. If the user has typed a wrong separator, the value is parsed as a part
+// of the key, and that value may be a secret.
 func ShownKey(key string) string {
 	if start := keyStart.FindString(key[:min(len(key), maxShownBytes)]); start != key {
 		return start + "…"

@@ -10,8 +10,8 @@ import (
 // it, to the key that the user has written or would have to add. A nil Spelling changes nothing.
 type Spelling map[string]string
 
-// keyOrPath matches a whole word, so that a key within a longer key or a path stays as it is. A TLS option of a JAAS entry
-// counts as one word with the entry's key.
+// keyOrPath matches a whole word, so that Text does not replace a key that is only a part of a longer key or of a path. The key
+// of a JAAS entry and the TLS option after it ("sasl.jaas.config: ssl.…") match as one word.
 var keyOrPath = regexp.MustCompile(`(?:[\w.]*jaas\.config: ssl)?[\w./-]*[\w*]`)
 
 // Text returns a message with the user's keys.
@@ -19,7 +19,7 @@ func (s Spelling) Text(message string) string {
 	return keyOrPath.ReplaceAllStringFunc(message, func(word string) string { return cmp.Or(s[word], word) })
 }
 
-// Wrap returns an error whose message has the user's keys. It returns nil for nil.
+// Wrap returns an error whose message names the keys as the user writes them. It returns nil if err is nil.
 func (s Spelling) Wrap(err error) error {
 	if err == nil || s == nil {
 		return err
@@ -68,7 +68,8 @@ func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 	account.Spelling = spelling
 }
 
-// keyToAdd returns librdkafka's name for a key if the file is for librdkafka, which refuses Java's keys.
+// keyToAdd returns the name under which the user should add a key to the file. If the file is for librdkafka, that is
+// librdkafka's name, because librdkafka refuses Java's keys.
 func (f *clientFile) keyToAdd(key string) string {
 	hasUsername := slices.ContainsFunc(f.entries, func(s Setting) bool { return s.Key == "sasl.username" }) // Java lacks this key
 	if !hasUsername && !slices.ContainsFunc(clientAliases, func(a clientAlias) bool { return f.isSet[a.name] }) {

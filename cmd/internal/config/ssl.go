@@ -7,8 +7,8 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// sslFamily defines Kafka's ssl.* keys with a prefix. Package ssl checks the files, protocols and cipher suites when
-// it opens them.
+// sslFamily defines Kafka's ssl.* settings under a prefix. The files, protocols and cipher suites are checked later, when package
+// ssl opens them.
 type sslFamily struct {
 	prefix string
 	of     func(*Config) *ssl.Settings

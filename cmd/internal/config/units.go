@@ -25,8 +25,8 @@ func (k *Key) unitsHint() string {
 	return ""
 }
 
-// withoutUnit converts a value such as 30d or 2GiB to the key's own unit. It returns other values unchanged, also those
-// that would need rounding. Key.parse then refuses them.
+// withoutUnit converts a value such as 30d or 2GiB to a plain number in the key's own unit. It returns any other value unchanged.
+// It also leaves a value unchanged if the conversion would need rounding, and Key.parse then refuses that value.
 func (k *Key) withoutUnit(value string) string {
 	if one := unitOf(k.Name).one; one != 0 {
 		if d, err := timearg.ParseDuration(value); err == nil && d%one == 0 {
@@ -44,7 +44,7 @@ func (k *Key) withoutUnit(value string) string {
 
 var sizeWithUnit = regexp.MustCompile(`^(\d{1,19}(?:\.\d{1,19})?)\pZ?(\pL+)$`)
 
-// sizeUnits lacks K, M and G, which are powers of 1024 in Java and powers of 1000 in Kubernetes.
+// sizeUnits omits K, M and G, because they are ambiguous: they mean powers of 1024 in Java, and powers of 1000 in Kubernetes.
 var sizeUnits = map[string]int64{
 	"b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
 	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,

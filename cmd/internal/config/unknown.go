@@ -124,7 +124,7 @@ func advice(key string) string {
 	return ""
 }
 
-// adviceOnAccount says where the key of a Kafka client belongs.
+// adviceOnAccount tells the user where to put a setting that is meant for a Kafka client.
 func adviceOnAccount(key string) string {
 	return "is not a setting of kcoord: for kcoord's own connections to the broker, set " + accountPrefix + key +
 		", or give kcoord watch a client's file as --command-config"

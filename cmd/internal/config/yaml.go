@@ -194,7 +194,7 @@ func (y *yamlFile) add(key, value string, n *yaml.Node) error {
 		return y.errorAt(n, "%s was already set in line %d", ShownKey(key), line)
 	}
 	y.lines[name] = n.Line
-	// Paths in the file are relative to its folder.
+	// A relative path is relative to the folder of the YAML file.
 	if isPath(key) && value != "" && value[0] != '~' && value[0] != '$' && !filepath.IsAbs(value) {
 		value = filepath.Join(filepath.Dir(y.name), value)
 	}

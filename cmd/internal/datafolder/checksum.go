@@ -35,7 +35,8 @@ func withComment(entries string) string {
 	return "# checksum " + hexChecksum(entries) + " (delete this line if you edit the file)\n" + entries
 }
 
-// checkComment compares the checksum in the text of metaFile with its entries, in the form that kcoord writes.
+// checkComment verifies the checksum comment in the text of metaFile. The argument entries is the file's entries, formatted as
+// kcoord writes them.
 func checkComment(file, text, entries string) error {
 	found := commentPattern.FindStringSubmatch(text)
 	if found == nil || found[1] == hexChecksum(entries) {

@@ -22,7 +22,8 @@ func WorkedPaths(folder, listeners string) []string {
 	return nil
 }
 
-// RememberPaths stores the steps that have worked. The argument listeners is one line.
+// RememberPaths stores the steps of the node's self-test that have worked. The argument listeners describes the node's listeners,
+// and must be a single line.
 func RememberPaths(folder, listeners string, steps []string) error {
 	return replaceFile(filepath.Join(folder, pathsFile), listeners+"\n"+strings.Join(steps, "\n")+"\n")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// dataFolderError explains how to fix an error of a file in the data folder. The errors of package storage explain that
-// themselves.
+// dataFolderError adds advice to an error from a file in the data folder. Errors of package storage do not need it, because they
+// already contain advice.
 func dataFolderError(err error) error {
 	advice := "check the disk"
 	switch {

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// Protect closes kcoord's subfolders to other users. New files are private anyway, because of kcoord's umask. The data folder
-// itself keeps its mode, because it may have other uses.
+// Protect removes other users' permissions on kcoord's subfolders. New files are private anyway, because of kcoord's umask. The
+// data folder itself keeps its mode, because it may have other uses.
 func Protect(folder string) (failed error) {
 	kept, _ := fs.Glob(os.DirFS(folder), LogFolder+".*") // logs that a restore has set aside
 	for _, name := range append(kept, LogFolder, DowngradesFolder, EmbeddedFolder) {

@@ -21,8 +21,8 @@ type Membership struct {
 	NodeID      int32
 	DirectoryID [16]byte
 
-	// At most one of these fields is set. Without any, the node joins an existing quorum. They matter at the first
-	// start; later the log has the voters.
+	// At most one of these fields is set. If none is set, the node joins an existing quorum. The fields matter only at the first
+	// start; later, the voters come from the log.
 	Standalone    bool // this node is the only voter
 	Static        bool // the setting quorum.voters lists the voters
 	InitialVoters []Voter
@@ -76,8 +76,8 @@ func parseMembership(meta meta) (*Membership, error) {
 
 var clusterIDPattern = regexp.MustCompile(`^[\w.-]{1,255}$`)
 
-// Format makes a data folder a node of a quorum. A used folder keeps its data, but must begin as the only voter. Other
-// voters could elect a leader that lacks the data.
+// Format prepares a data folder for a node of a quorum. If the folder already has data, the data is kept, but the node must start
+// as the only voter. Otherwise the other voters could elect a leader that lacks the data.
 func Format(folder string, m Membership) error {
 	if !clusterIDPattern.MatchString(m.ClusterID) {
 		return usererror.Errorf("%q is not a cluster id: create one with kcoord storage random-uuid", m.ClusterID)

@@ -148,7 +148,7 @@ func (s *Staged) Commit() (*Membership, error) {
 	return next, nil
 }
 
-// RestoredUntil returns the time up to which the log of the folder's latest restore was complete; zero: unknown.
+// RestoredUntil returns the time up to which the most recently restored log was complete, or the zero time if that is unknown.
 func RestoredUntil(folder string) time.Time {
 	meta, _ := readMeta(folder)
 	if ms, err := strconv.ParseInt(meta[untilKey], 10, 64); err == nil {

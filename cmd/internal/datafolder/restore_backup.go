@@ -38,10 +38,10 @@ func isMissing(path string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// RestoreBackup makes an unused folder the data folder of a single kcoord. If node is not negative, the folder becomes
-// the only voter of a new quorum instead, and RestoreBackup returns its membership.
+// RestoreBackup restores a backup into an unused folder, which becomes the data folder of a single kcoord. If node is not
+// negative, the folder instead belongs to the only voter of a new quorum, and RestoreBackup returns its membership.
 //
-// The log is put in place last. After an earlier crash, kcoord refuses to start and the restore can be repeated.
+// The log is put in place last. If the restore crashes before that, kcoord refuses to start, and the restore can be repeated.
 func RestoreBackup(folder string, file io.Reader, node int32) (backup.Description, *Membership, error) {
 	return restoreInto(folder, node, func(s *Staged) (d backup.Description, err error) {
 		err = s.log.Import(func(add func(key, value []byte) error) (err error) {

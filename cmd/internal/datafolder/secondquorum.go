@@ -15,7 +15,8 @@ import (
 // applies.
 const secondQuorumFile = "second.quorum"
 
-// MarkSecondQuorum keeps a folder from serving again. It always returns an error for the operator.
+// MarkSecondQuorum marks a data folder so that no node serves from it again. Even if it succeeds, it returns an error that tells
+// the operator what to do.
 func MarkSecondQuorum(folder string, m *Membership, cause error) error {
 	err := writeDurably(filepath.Join(folder, secondQuorumFile), FormatUUID(m.DirectoryID)+" "+cause.Error()+"\n")
 	return errors.Join(secondQuorumError(folder, cause.Error()), err)

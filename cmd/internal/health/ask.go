@@ -153,7 +153,7 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 	calls.Go(func() { a.oldClients.set(api.ListOldClients(ctx, &adminpb.ListOldClientsRequest{})) })
 }
 
-// askOthers asks the other nodes that respond to the leader.
+// askOthers asks the other nodes for their condition. It skips the nodes that do not respond to the leader.
 func (r Reader) askOthers(ctx context.Context, quorum *adminpb.DescribeQuorumResponse, self int32) (others []*otherNode) {
 	if r.AskNode == nil || quorum.GetLeaderId() < 0 {
 		return nil

@@ -21,7 +21,7 @@ type Reader struct {
 	AskNode func(ctx context.Context, address string) (*adminpb.NodeCondition, error)
 	// Hanging may be nil. The status then lacks hanging transactions.
 	Hanging *HangingSearch
-	// AwaitsFindings waits while kcoord computes the findings of groups.
+	// AwaitsFindings makes Read wait until kcoord has computed the findings of groups.
 	AwaitsFindings bool
 	// SkipsLists leaves out the parts that need a list of all groups or transactional ids.
 	SkipsLists bool

@@ -25,7 +25,7 @@ const (
 	maxName = 60
 )
 
-// ShortName returns a name as it stands in the text of a problem.
+// ShortName quotes a name and shortens it for use in the text of a problem.
 func ShortName(name string) string { return table.Fit(strconv.Quote(name), maxName) }
 
 func count(n int, noun string) string { return table.Count(int64(n), noun) }
@@ -126,7 +126,8 @@ func txnIDProblems(list *adminpb.ListTransactionsResponse) (all []*adminpb.Probl
 	return all
 }
 
-// waitingMarkers names one transaction, because the others usually wait for the same reason.
+// waitingMarkers returns a problem if a transaction has waited too long for its markers. It reports only the first such
+// transaction, because the others usually wait for the same reason.
 func waitingMarkers(open *adminpb.ListOpenTransactionsResponse, now time.Time) []*adminpb.Problem {
 	for _, t := range open.GetTransactions() {
 		if waited, isLong := markerWait(t, now); isLong {
@@ -136,7 +137,7 @@ func waitingMarkers(open *adminpb.ListOpenTransactionsResponse, now time.Time) [
 	return nil
 }
 
-// markerWait returns for how long a transaction has been decided, and whether its markers need attention.
+// markerWait returns the time since a transaction was decided, and whether its markers need attention.
 func markerWait(t *adminpb.DescribedTransaction, now time.Time) (_ time.Duration, isLong bool) {
 	isDecided := t.GetState() == "PrepareCommit" || t.GetState() == "PrepareAbort"
 	waited := now.Sub(time.UnixMilli(t.GetUpdatedMs()))
@@ -156,7 +157,8 @@ func longTransactions(open *adminpb.ListOpenTransactionsResponse, now time.Time)
 	return all
 }
 
-// txnProblem takes the rest of a sentence that begins with the transaction's name.
+// txnProblem returns a problem of a transaction. Its text begins with the transaction's name, and format and args complete the
+// sentence.
 func txnProblem(kind string, t *adminpb.DescribedTransaction, format string, args ...any) *adminpb.Problem {
 	id := t.GetTransactionalId()
 	command := shell.Command("kcoord txns describe %s", id)

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// A status is reused for reuseFactor times as long as it took, within Recent.MinReuse and maxReuse.
+// A status is reused for reuseFactor times the time it took to read, but at least for Recent.MinReuse and at most for maxReuse.
 const (
 	reuseFactor = 10
 	maxReuse    = 10 * time.Second
@@ -33,7 +33,8 @@ type reading struct {
 	expires time.Time
 }
 
-// Get returns a status that the caller must not change. If ctx ends first, the reading goes on for the next caller.
+// Get returns a status that the caller must not change. If ctx ends before the status is ready, the read continues in the
+// background for the next caller.
 func (r *Recent) Get(ctx context.Context) (*adminpb.DescribeStatusResponse, error) {
 	current := r.current()
 	select {
@@ -44,7 +45,7 @@ func (r *Recent) Get(ctx context.Context) (*adminpb.DescribeStatusResponse, erro
 	}
 }
 
-// GetOrPrevious is like Get, but falls back to the status before. It returns nil if there is none.
+// GetOrPrevious is like Get, but returns the previous status if ctx ends first. It returns nil if there is no status.
 func (r *Recent) GetOrPrevious(ctx context.Context) *adminpb.DescribeStatusResponse {
 	if status, err := r.Get(ctx); err == nil || ctx.Err() == nil {
 		return status

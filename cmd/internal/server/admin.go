@@ -57,7 +57,7 @@ func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	return a, nil
 }
 
-// limitAdmin limits the connections of the admin API, and the memory of callers without credentials.
+// limitAdmin limits the number of connections to the admin API, and the memory that unauthenticated callers can take.
 func limitAdmin(l net.Listener, connections int, a *admin.Access) net.Listener {
 	limited := limitConnections(localuser.Listen(l), connections)
 	if !a.HasCredentials() && !a.AsksKernel {

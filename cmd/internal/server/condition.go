@@ -56,7 +56,8 @@ func (s *server) lastingProblem(ctx context.Context) string {
 	return s.problem()
 }
 
-// timeProblems notes when the readiness check begins to report a problem, until ctx ends.
+// timeProblems keeps problemSince up to date: the time since which the readiness check has reported a problem. It runs until ctx
+// ends.
 func (s *server) timeProblems(ctx context.Context) {
 	for wait.Sleep(ctx, time.Second) == nil {
 		if s.problem() == "" {

@@ -10,11 +10,11 @@ import (
 	"github.com/kcoord/kcoord/internal/net/strangers"
 )
 
-// limitConnections returns a listener that limits the number of open connections. If the parameter limit is 0, there is
-// no limit.
+// limitConnections returns a listener that limits the number of open connections. If the parameter limit is 0, there is no limit.
 //
-// At the limit, a new connection closes the one that has been silent for the longest time. Therefore clients that send
-// nothing, or half a request, cannot block liveness probes. Untrusted connections are closed before trusted ones.
+// At the limit, the listener makes room for a new connection by closing the one that has been silent for the longest time.
+// Therefore clients that send nothing, or half a request, cannot block liveness probes. Untrusted connections are closed before
+// trusted ones.
 func limitConnections(l net.Listener, limit int) *limitedListener {
 	return &limitedListener{Listener: l, limit: limit}
 }
@@ -65,7 +65,8 @@ func (l *limitedListener) find(matches func(*limitedConn) bool) *limitedConn {
 	return nil
 }
 
-// trust marks the connection of an authenticated client. The address must be the value of its RemoteAddr, not a copy.
+// trust marks the connection of an authenticated client as trusted. remote must be the very value that the connection's
+// RemoteAddr returns, not a copy.
 func (l *limitedListener) trust(remote net.Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -90,7 +90,8 @@ func (s *server) spaceWarning() string {
 	return ""
 }
 
-// logSpace logs when commits stop and resume, and repeats a warning every ten minutes.
+// logSpace logs when a full disk stops commits, and when they resume. While disk space is low, it repeats its warning every ten
+// minutes.
 func (s *server) logSpace(stop <-chan struct{}) {
 	var loggedAt time.Time
 	var logged string          // the latest error

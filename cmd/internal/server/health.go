@@ -111,7 +111,8 @@ func (s *server) checkBroker(b *upstream.Broker) error {
 	return errBrokerAway
 }
 
-// checkReady fails until the node has caught up with its quorum and has its vote, so that a rolling restart waits.
+// checkReady fails until the node has caught up with its quorum and, if it is meant to vote, has become a voter. This makes a
+// rolling restart wait for the node.
 func (q *quorumNode) checkReady() error {
 	switch s := q.replica.Status(); {
 	case s.SnapshotSize > 0:
@@ -128,8 +129,9 @@ func (q *quorumNode) checkReady() error {
 	return nil
 }
 
-// warning reports a lack of space, a missing leader, brokers that clients of a gateway cannot see, or missing rights. kcoord is ready
-// nevertheless: it still forwards requests, which would end if a load balancer took kcoord out of service.
+// warning reports low disk space, a missing leader, brokers that a gateway's clients cannot see, or missing rights. kcoord still
+// counts as ready in these cases, because it can still forward requests. Forwarding would stop if a load balancer took kcoord out
+// of service.
 func (s *server) warning() string {
 	space, other := s.spaceWarning(), s.reachWarning()
 	if space != "" && other != "" {

@@ -132,7 +132,8 @@ func (q *quorumNode) probe(ctx context.Context, p peerPort) upstream.Responder {
 	return r
 }
 
-// reportsLeader reports whether a node belongs to this quorum, and leads it or reaches its leader.
+// reportsLeader probes the ports of another node. It reports whether that node belongs to this quorum, and either is the leader
+// or can reach the leader.
 func reportsLeader(ctx context.Context, probe probeFunc, ports []peerPort) bool {
 	return slices.ContainsFunc(ports, func(p peerPort) bool { return probe(ctx, p).HasLeader })
 }

@@ -133,7 +133,7 @@ func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	})
 }
 
-// writeCounts writes a number for each topic in which it is above 0.
+// writeCounts writes the result of count for each group and topic. It omits results that are not above 0.
 func writeCounts(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, count func(lag.Topic) int64) {
 	writeGroups(w, s, gauge, func(lines, prefix []byte, g *lag.Group) []byte {
 		for t := range g.AllTopics() {

@@ -167,7 +167,7 @@ func (s *server) openBackend() error {
 	return nil
 }
 
-// coordinateAlone opens the coordinator for the life of the process.
+// coordinateAlone opens the coordinator of a kcoord without a quorum. The coordinator stays open until the process ends.
 func (s *server) coordinateAlone() error {
 	node, closeNode, err := s.openNode(coordinator.Options{
 		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),

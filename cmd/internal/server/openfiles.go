@@ -12,7 +12,8 @@ type fileLimits struct {
 	http    int // connections to the HTTP port
 }
 
-// A quarter of the limit is reserved for everything but Kafka clients, within these bounds.
+// A quarter of the limit on open files is reserved for uses other than Kafka clients. The reserve is at least minReserved and at
+// most maxReserved.
 const (
 	minReserved = 160
 	maxReserved = 2000 // twice as many as pebble opens

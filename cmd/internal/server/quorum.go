@@ -132,8 +132,8 @@ func (q *quorumNode) fail(err error) {
 	q.s.fail(err)
 }
 
-// serve serves the quorum port. Call it last: the handover that it registers must be the first step of the shutdown, so
-// that clients find the next leader while this node drains.
+// serve serves the quorum port. Call it as the last step of the startup. It registers the handover of the leadership, which must
+// be the first step of the shutdown, so that clients find the next leader while this node drains.
 func (q *quorumNode) serve(a *admin.Server) {
 	calls, forwarded := q.port.Listener(controller.Calls), q.port.Listener(controller.Admin)
 	go q.serveFollowers(calls)

@@ -358,9 +358,9 @@ func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	return byNode
 }
 
-// checkCluster returns an error if this node's broker belongs to the wrong cluster. As a leader, the node would send
-// markers there. The right cluster is the one that most voters use. The leader only breaks a tie: otherwise one
-// misconfigured node that wins an election would stop all others.
+// checkCluster returns an error if this node's broker belongs to the wrong cluster. If the node became the leader, it would send
+// markers to that cluster. The right cluster is the one that most voters use. The leader's cluster only breaks a tie: otherwise
+// one misconfigured node that wins an election would stop all others.
 func checkCluster(own string, s quorum.Status) error {
 	if own == "" || !s.HasLeader {
 		return nil

@@ -28,8 +28,8 @@ type role struct {
 	since time.Time
 }
 
-// roles has the current role. The old role may end after the new one has begun, so the leader's role and the follower's
-// role are stored separately.
+// roles tracks whether this node currently leads or follows. The old role may end after the new one has begun, so the leader's
+// role and the follower's role are stored separately.
 type roles struct {
 	leading, following atomic.Pointer[role]
 	none               role

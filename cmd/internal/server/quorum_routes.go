@@ -17,8 +17,8 @@ import (
 // only its own share of the brokers. If each gateway advertised its own ports, clients would reconnect whenever they asked a
 // different gateway for Metadata.
 
-// ownPorts returns this gateway's addresses by listener and broker. It returns nil for a sidecar, and if the settings do not say
-// at which host clients reach a port.
+// ownPorts returns this gateway's addresses by listener and broker. It returns nil if this node is a sidecar, or if the settings
+// do not name the host at which clients reach one of the ports.
 func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 	if !q.s.isGateway() {
 		return nil

@@ -31,8 +31,8 @@ func (s *server) requestReload(ctx context.Context) (*adminpb.ReloadSettingsResp
 	}
 }
 
-// reload applies settings that can change while kcoord runs. If a setting is invalid, nothing changes. It returns the
-// outcome, and logs it in lines that begin with the cause.
+// reload applies the settings that can change while kcoord runs. If a setting is invalid, nothing changes. reload returns the
+// outcome and logs it. The log lines begin with cause, which says what has triggered the reload.
 func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 	s.systemd.reloading()
 	defer s.systemd.ready()
@@ -61,7 +61,8 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 		s.quorum.port.SetNodes(current.Quorum.NodePrincipals)
 		s.quorum.replica.SetBootstrap(current.Quorum.BootstrapServers)
 	}
-	// Log a change of the log level if the old or the new level allows it.
+	// Use the more verbose of the old and the new log level for now, so that a change of the level is logged if either level
+	// allows it.
 	zerolog.SetGlobalLevel(min(logLevel(previous), logLevel(current)))
 	for _, c := range changes {
 		outcome.Changes = append(outcome.Changes, changeMessage(c))
@@ -111,7 +112,7 @@ func changeMessage(c config.Change) *adminpb.SettingChange {
 	return m
 }
 
-// validUTF8 lets gRPC send a text that contains a path in another encoding.
+// validUTF8 replaces invalid UTF-8, so that gRPC can send the text. The text may contain a path in another encoding.
 func validUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // applyLimits applies the current values of the settings that kcoord can adopt from the brokers.

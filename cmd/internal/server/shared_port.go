@@ -23,7 +23,7 @@ import (
 // takes and releases the port.
 const inspectInterval = 500 * time.Millisecond
 
-// sharedPort is the port of a listener with sidecar.takes.port.
+// sharedPort is the port of a listener if the setting sidecar.takes.port is on.
 type sharedPort struct {
 	*account.SharedPort
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
@@ -77,7 +77,7 @@ func (l *clientListener) finding() account.Finding {
 	return *l.shared.latest.Load()
 }
 
-// portsAtBroker returns the addresses of the listeners on which the broker listens itself.
+// portsAtBroker returns the addresses of kcoord's client listeners whose port the broker currently occupies.
 func (s *server) portsAtBroker() (addresses []string) {
 	for _, l := range s.clientListeners {
 		if l.finding().BrokerHasPort {

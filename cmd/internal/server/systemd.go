@@ -61,8 +61,8 @@ func (n *systemdNotifier) reloading() {
 	n.send(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
 }
 
-// runWatchdog regularly reports to systemd that the process is alive, as long as awaitShards returns. It returns when
-// stop is closed.
+// runWatchdog regularly reports to systemd that the process is alive, until stop is closed. It calls awaitShards before each
+// report, so the reports stop if that function hangs.
 func (n *systemdNotifier) runWatchdog(stop <-chan struct{}, awaitShards func()) {
 	if n.socket == nil || n.watchdog <= 0 {
 		return

@@ -16,7 +16,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// openUpstream starts to watch the broker. The channel opened is closed when the coordinator was opened, or has failed.
+// openUpstream starts to watch the broker. The last argument is a channel that is closed once the coordinator has been opened, or
+// has failed to open.
 func (s *server) openUpstream(advertised string, startBroker BrokerStarter, opened <-chan struct{}) error {
 	o, err := s.upstreamOptions()
 	if err != nil {

@@ -252,11 +252,11 @@ func newMemberID(s *Step, prefix string) string {
 	return prefix + "-" + u.String()
 }
 
-// maxMetadataBatches limits the total size of the metadata for all protocols of a member. The record contains the metadata
-// of only one protocol, which must fit in one batch.
+// maxMetadataBatches limits the total size of a member's metadata for all its protocols, as a multiple of the maximum batch size.
+// The group's record contains the metadata of only one protocol, which must fit in one batch.
 const maxMetadataBatches = 4
 
-// writable reports whether a group's record can hold the member.
+// writable reports whether the strings and the metadata of a joining member are small enough for the group's record.
 func writable(s *Step, r Join) bool {
 	const uuid = 1 + 36 // length of "-" and the uuid, which follow the client's or the instance's id in a member id
 	if state.TooLong(r.ProtocolType) || len(r.Client.ID)+uuid > state.MaxString || state.TooLong(r.Client.Host) {

@@ -19,8 +19,9 @@ func (g *Group) Roster() kind.Roster {
 // members.
 func (g *Group) RejoinParked(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 
-// Adopt writes and returns a group with the members of a group of another kind. They must have a protocol in common.
-// The group rebalances to name its leader, because only the leader reacts to new partitions (KAFKA-21860).
+// Adopt creates a classic group from the members of a group of another kind, writes its record, and returns it. The members must
+// have a protocol in common. The group rebalances to choose a leader, because only the leader reacts to new partitions
+// (KAFKA-21860).
 func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g := New(id, s.Now)
 	g.state, g.protocolType, g.generation, g.turnover = stable, kind.ConsumerProtocol, r.Generation, r.Turnover

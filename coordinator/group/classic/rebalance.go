@@ -64,8 +64,8 @@ func (g *Group) endInitialDelay(s *Step) {
 	g.setJoinTimer(s, initialDelayEnds, g.initialDelay)
 }
 
-// minRetry is the minimum time until the join phase is repeated if no member has joined. Usually it is repeated after
-// the rebalance timeout, but that may be 0.
+// minRetry is the minimum wait before a join phase in which no member has joined is repeated. The usual wait is the rebalance
+// timeout, but that timeout may be 0.
 const minRetry = time.Second
 
 // completeJoin ends the join phase. Dynamic members that have not joined are removed, and the others get the new

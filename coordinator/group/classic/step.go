@@ -19,7 +19,7 @@ type Config struct {
 
 func (c *Config) maxBatch() int { return cmp.Or(c.MaxBatchBytes, machine.MaxBatch) }
 
-// Output takes the records and replies of a step.
+// Output receives the records and replies that a step produces.
 type Output interface {
 	Record(state.Record)
 	Reply(machine.Token, any)

@@ -181,7 +181,7 @@ func (g *Group) Offset(topic string, partition int32) (Offset, bool) {
 	return t.offsetAt(i), true
 }
 
-// GoesBack reports whether the record of an offset has a lower value than the committed offset of its partition.
+// GoesBack reports whether the offset in record r is lower than the committed offset of the same partition.
 func (g *Group) GoesBack(r *Record) bool {
 	if len(g.legacy) > 0 {
 		o, has := g.Offset(r.Topic, r.Partition)
@@ -242,7 +242,7 @@ func (g *Group) Size() int {
 	return size
 }
 
-// sortedTopics returns the topics that have offsets with keys of version 1, by name.
+// sortedTopics returns the topics sorted by name. It includes only those that have offsets with keys of version 1.
 func (g *Group) sortedTopics() []*topic {
 	if g.topics == nil && g.recent != nil {
 		return []*topic{g.recent}

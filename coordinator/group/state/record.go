@@ -14,7 +14,8 @@ const MaxString = math.MaxInt16
 // TooLong reports whether a string exceeds MaxString. Kafka's flexible protocol versions can carry such strings.
 func TooLong(s string) bool { return len(s) > MaxString }
 
-// Record is a decoded record of a group. Most records are offset commits, so their fields need no further allocation.
+// Record is a decoded record of a group. Most records are offset commits, so the fields of a commit are stored inline and need no
+// allocation of their own.
 type Record struct {
 	Kind  Kind
 	Group string
@@ -79,7 +80,8 @@ type Classic struct {
 	Generation   int32
 	Protocol     *string // nil if the generation has none
 	Leader       *string // nil if there are no members
-	// Since is the start of the group's state; zero if not known (before version 2).
+	// Since is the time at which the group entered its current state. It is zero if that is not known, as in records before
+	// version 2.
 	Since   time.Time
 	Members []Member
 }

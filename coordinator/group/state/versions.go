@@ -25,7 +25,7 @@ func (c *Codec) writes() metadataversion.RecordVersions {
 	return c.Versions
 }
 
-// HasTopicIDs reports whether offsets without an expiry time keep their topic id in these versions.
+// HasTopicIDs reports whether the record versions v store the topic id of an offset that has no expiry time.
 func HasTopicIDs(v metadataversion.RecordVersions) bool {
 	return v.OffsetCommit(false) >= offsetTopicID
 }

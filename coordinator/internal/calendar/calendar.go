@@ -1,11 +1,11 @@
-// Package calendar remembers the jumps of the wall clock, so that a wrong date expires nothing.
+// Package calendar remembers the jumps of the wall clock, so that a wrong date does not make data expire.
 //
-// The clock may have been right before a jump or after it. So the former clock keeps running in the calendar, and
-// data expires only if all clocks agree. A former clock counts for one retention time after its jump. By then, all data
-// that it has dated is old enough to expire.
+// After a jump, either the old or the new time may be the right one. So the calendar keeps the old clock running, and data
+// expires only if it is old enough on all clocks. An old clock is consulted for one retention time after its jump. By then, all
+// data with timestamps from that clock is old enough to expire.
 //
-// The date and the jumps are in the log, so they pass to the next start, the next leader and a restored backup. A start
-// cannot tell a long stop from a clock that is ahead, so a stop of more than maxStop counts as a jump.
+// The date and the jumps are stored in the log, so they survive a restart, a change of the leader and a restore from a backup. At
+// startup, a long downtime looks the same as a clock that is ahead. So a downtime of more than maxStop counts as a jump.
 package calendar
 
 import (
@@ -30,10 +30,10 @@ const (
 	// maxStop is the longest gap between the stored date and a start that counts as elapsed time. A longer one counts as a jump
 	// of the clock.
 	maxStop = 30 * time.Minute
-	// storeInterval is how old the stored date can be at a crash.
+	// storeInterval is how often the date is stored. So at a crash, the stored date is at most this old.
 	storeInterval = 10 * time.Minute
 
-	// These values limit the stored jumps. The smallest ones are dropped first.
+	// These values limit the number and the age of the stored clock jumps. If there are too many, the smallest jump is dropped.
 	maxJumps   = 256
 	maxJumpAge = 365 * 24 * time.Hour
 )
@@ -135,7 +135,7 @@ func (c *Calendar) Now() time.Time {
 	return now
 }
 
-// read returns the time, and the state that belongs to it.
+// read returns the current time, and the calendar's state with all clock jumps up to that time.
 func (c *Calendar) read() (time.Time, *clocks) {
 	if now, current := time.Now(), c.clocks.Load(); c.jumpAt(now, current) == 0 {
 		return now, current

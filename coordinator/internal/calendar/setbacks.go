@@ -11,7 +11,7 @@ import (
 // current clock is right.
 func (c *Calendar) Setbacks() (found []history.Setback) {
 	now, current := c.read()
-	// These values describe the clock after each jump, in milliseconds.
+	// The loop below updates these values for each jump. They describe the clock as it ran after that jump, in milliseconds.
 	var (
 		behind   int64 // how far it is behind the current clock
 		stops    int64 // the part of that distance that may be long stops

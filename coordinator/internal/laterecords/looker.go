@@ -93,7 +93,7 @@ func (l *Looker) sweep() {
 	}
 }
 
-// Wait returns when no look is running. Call it after the context of New has ended.
+// Wait blocks until the Looker is no longer working on any txn.Look. Call it after the context passed to New has ended.
 func (l *Looker) Wait() {
 	l.mu.Lock() // no Start follows
 	done := &l.done

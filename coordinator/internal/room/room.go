@@ -101,8 +101,8 @@ func checkBelow(disk *diskspace.Disk, limit diskspace.Level) error {
 	return nil
 }
 
-// Checkpoints refuses a downgrade's checkpoint on a full disk. Its hard links would keep deletions from freeing space.
-// Both arguments may be nil.
+// Checkpoints wraps save, which takes the checkpoint for a downgrade, so that it fails if the disk is full. The hard links of a
+// checkpoint would keep deletions from freeing space. Both arguments may be nil.
 func Checkpoints(disk *diskspace.Disk, save func(dir string) (int64, error)) func(string) (int64, error) {
 	if save == nil {
 		return nil

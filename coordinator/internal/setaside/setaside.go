@@ -1,14 +1,16 @@
 // Package setaside has the requests and the stored form for the offsets of topics that seem deleted.
 //
-// No answer of a broker proves a deletion: it can lack a topic for any time, or show an outdated id. So the step that deletes
-// a group's offsets of such a topic also copies them into a private record of the group. Lists leave them out. If the
-// topic returns with the same id, the offsets are put back. Package topicids says what a fetch of that topic gets meanwhile.
+// No answer of a broker proves a deletion: a broker can omit a topic for any length of time, or show an outdated id. So the
+// step that deletes a group's offsets of such a topic also copies them into a private record of the group. Lists of offsets
+// leave the copies out. If the topic returns with the same id, the offsets are put back. Package topicids says what a fetch of
+// that topic gets meanwhile.
 //
 // A partition with a pending offset keeps its records, because its transaction may still commit. The group hides these
 // offsets while the topic is absent. They are set aside soon after the transaction, or when a new topic needs the name.
 //
-// The record expires no earlier than its offsets would have. It ends sooner if somebody deletes the group or gives it back.
-// Until then it keeps the group's name with kcoord, so a return needs no question about the owner.
+// The private record expires no earlier than its offsets would have. It is deleted sooner if somebody deletes the group or
+// gives it back to the broker. While the record exists, kcoord owns the group. So kcoord need not look up the owner when the
+// topic returns.
 //
 // # Stored form
 //

@@ -23,8 +23,8 @@ func Ask[T, Req, Rec, Resp, Eff any](s Shard[Req, Rec, Resp, Eff], req Req) (T, 
 // of the log.
 const InFlight = 128
 
-// AskEach sends one request for each item to a shard, and returns the responses in order. After an error, it returns some
-// of the earlier ones.
+// AskEach sends a shard one request for each item, and returns the responses in order. If a request fails, it returns the error
+// together with some of the earlier responses.
 func AskEach[Item, Req, Rec, Resp, Eff any](s Shard[Req, Rec, Resp, Eff], items []Item, request func(Item) Req) (all []Resp, _ error) {
 	for some := range slices.Chunk(items, InFlight) {
 		responses, err := wait.Reply(context.Background(), func(reply func([]Resp, error)) {

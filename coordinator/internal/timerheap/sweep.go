@@ -54,7 +54,7 @@ func (s *Sweep[T]) Next() (time.Time, bool) {
 	return at, true
 }
 
-// Postpone moves a timer to the next fixed time after now.
+// Postpone moves a timer to the sweep's first fixed firing time after now.
 func (s *Sweep[T]) Postpone(t *Timer[T], now time.Time) { s.Set(t, now.Add(1)) }
 
 // Delegate postpones a timer whose work is done elsewhere. Call Done afterwards. The sweep pauses while too much of this

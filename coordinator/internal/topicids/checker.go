@@ -28,7 +28,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Topics gives access to the topics of the cluster. Only the methods with a context wait.
+// Topics gives access to the topics of the cluster. A method can block only if it takes a context.
 type Topics interface {
 	// ClusterID returns the id of the cluster.
 	ClusterID() string

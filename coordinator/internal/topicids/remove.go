@@ -35,7 +35,7 @@ func (c *Checker) finishRemovals() (wasIdle bool) {
 	return len(absent) == 0
 }
 
-// removeOffsets sets the offsets of topics aside, and then stores their new ids.
+// removeOffsets hides the offsets of the given topics (see package setaside), and then stores the topics' new ids.
 //
 // REQUIRES: changing held.
 func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]time.Time) (offsets int, err error) {

@@ -194,9 +194,9 @@ func (d *Directory[E]) TransientSizes() (unused, unstored int) { return d.unused
 // Evictions returns how many entities were evicted after a request had used them.
 func (d *Directory[E]) Evictions() int64 { return d.evictions }
 
-// Evict evicts idle entities that were last used before a time, if all their records have offsets below the argument
-// durable. For the remaining idle entities it returns the earliest and the latest time of use. The last result is false
-// if no idle entity remains.
+// Evict evicts the idle entities that were last used before the given time, and whose records are all durable (offset < durable).
+// oldest and latest are the earliest and the latest time of use among the remaining idle entities. The last result is false if no
+// idle entity remains.
 func (d *Directory[E]) Evict(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
 	return d.evict(durable, before, &d.unused, &d.unstored, &d.stored)
 }

@@ -15,8 +15,8 @@ type Dumper[Req, Rec, Resp, Eff any] interface {
 	Dump(w io.Writer)
 }
 
-// Checked is a machine that panics if a step changes hard state, which only Apply may do, or if a request's entity is
-// not in memory.
+// Checked wraps a machine, and panics in two cases: a step changes hard state, or a request's entity is not in memory. Only Apply
+// may change hard state.
 type Checked[Req, Rec, Resp, Eff any] struct {
 	Dumper[Req, Rec, Resp, Eff]
 }
@@ -60,7 +60,7 @@ func (c Checked[Req, Rec, Resp, Eff]) Loaded(now time.Time, entity string, out *
 	c.need(entity, true)
 }
 
-// watched is a backend that stores the latest log, and its durable offset, in a harness.
+// watched wraps a backend, so that a harness can see the most recently opened log and its durable offset.
 type watched struct {
 	storage.Backend
 	durable *storage.Offset

@@ -91,7 +91,7 @@ func (h *Harness[Req, Rec, Resp, Eff]) event(format string, args ...any) {
 	h.Events = append(h.Events, fmt.Sprintf(format, args...))
 }
 
-// Ask sends a request. Its name must be new.
+// Ask sends a request under the given name, which must not have been used before.
 func (h *Harness[Req, Rec, Resp, Eff]) Ask(name string, req Req) {
 	h.pending[name] = true
 	h.enter(func() { h.ask(name, req) })

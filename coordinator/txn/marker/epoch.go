@@ -16,7 +16,8 @@ const MaxFollowedEpoch = math.MaxInt32 - 1<<26
 // epoch.
 const maxLeap = 1 << 24
 
-// ExceedEpoch makes the coordinator epoch higher than one that a partition has seen. It needs Options.RaiseEpochAbove.
+// ExceedEpoch raises the coordinator epoch above seen, which is an epoch that a partition has seen. It does nothing if
+// Options.RaiseEpochAbove is nil.
 func (s *Sender) ExceedEpoch(seen int32) error {
 	s.raising.Lock()
 	defer s.raising.Unlock()

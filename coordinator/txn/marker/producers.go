@@ -68,7 +68,7 @@ type ProducerState struct {
 	Open         []txn.Topic // partitions with an open transaction; topics may repeat
 }
 
-// SurveyorOf returns a Surveyor for brokers, or nil if they can describe no producers.
+// SurveyorOf returns a Surveyor for b, or nil if b has no method for describing producers.
 func SurveyorOf(b Brokers) Surveyor {
 	switch b := b.(type) {
 	case Surveyor:

@@ -46,12 +46,12 @@ type Marker struct {
 // Options are the parts that a Sender uses.
 type Options struct {
 	Brokers Brokers // nil: markers are written only to groups
-	// Group writes a marker to a partition of __consumer_offsets, which is a shard of groups. reply is called once,
-	// possibly before Group returns. It must not block.
+	// Group writes a marker to a partition of __consumer_offsets, which is a shard of groups. It calls reply once, possibly
+	// before it returns. Group must not block.
 	Group func(partition int32, m Marker, reply func(error))
 	// Groups is the number of partitions of __consumer_offsets.
 	Groups int
-	// Report sends a request to the transaction's shard. reply is called once. It must not block.
+	// Report sends a request to the transaction's shard, and calls reply once. Report must not block.
 	Report func(req txn.Request, reply func(error))
 	// MissingOutputs returns the partitions, such as "orders-0", that a committed transaction wrote to and that the brokers now
 	// report as deleted. While the result is not empty, the Sender holds back the marker that commits the transaction's offsets

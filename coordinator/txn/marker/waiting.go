@@ -8,7 +8,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// Obstacle names a partition that lacks the marker of a transactional id, and the reason. It returns "" if there is none.
+// Obstacle returns a message that names a partition that still lacks the marker of a transactional id, and says why. It returns
+// "" if there is no such partition.
 func (s *Sender) Obstacle(id string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,8 @@ const (
 // Exhausted reports whether no producer can get a later epoch than e.
 func (e Epoch) Exhausted() bool { return e >= lastEpoch }
 
-// Fences reports whether this is the highest epoch. No producer gets it. It fences the producer in the previous epoch.
+// Fences reports whether e is the highest possible epoch. That epoch is never given to a producer. It is reserved for fencing the
+// producer of the previous epoch.
 func (e Epoch) Fences() bool { return e > lastEpoch }
 
 // Next returns the next epoch, which fences e.
@@ -44,7 +45,7 @@ type Producer struct {
 // NoProducer means that there is no producer.
 var NoProducer = Producer{NoProducerID, NoEpoch}
 
-// Last returns the last possible producer of a producer id.
+// Last returns the Producer with the given id and the highest epoch that a producer can get.
 func Last(id ProducerID) Producer { return Producer{id, lastEpoch} }
 
 func (p Producer) String() string { return fmt.Sprintf("%d/%d", p.ID, p.Epoch) }

@@ -26,7 +26,7 @@ const (
 // statusNames are Kafka's names.
 var statusNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
 
-// statusBefore lists the allowed previous states of each state. Every transition passes this table, also after a
+// statusBefore lists the allowed previous states of each state. Every transition is checked against this table, even after a
 // restore. PrepareCommit leads only to CompleteCommit, so a commit is final.
 var statusBefore = [...][]Status{
 	Empty:   {Empty, CompleteCommit, CompleteAbort},

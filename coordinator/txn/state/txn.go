@@ -12,8 +12,8 @@ import (
 type Txn struct {
 	Status   Status
 	Producer Producer
-	// Previous is the previous producer id, if its producer may repeat the request for the current id after a lost
-	// response. Otherwise it is the current producer id, as in Kafka, or NoProducerID.
+	// Previous is the producer id before the current one, as long as the producer may retry the request that gave it the current
+	// id, because the response was lost. Otherwise Previous is the current producer id, as in Kafka, or NoProducerID.
 	Previous ProducerID
 	// Next is the producer id after this transaction, if the transaction ended in the last epoch. NextEpoch belongs to two-phase
 	// commit (KIP-939). kcoord reads NextEpoch, but does not write it.
@@ -30,8 +30,8 @@ type Txn struct {
 	Tags txnlog.UnknownTags
 }
 
-// EpochOver is the Version of a decided transaction of version 1, if its markers have the next epoch. Its producer
-// must initialise the id before its next transaction. Only releases up to 0.7.0 have written it.
+// EpochOver is a value of Txn.Version. It marks a decided transaction of transaction version 1 whose markers carry the producer's
+// next epoch. The producer must initialize its id again before its next transaction. Only releases up to 0.7.0 wrote this value.
 const EpochOver = 1
 
 // New returns the state after the first InitProducerId of an id.
@@ -42,7 +42,7 @@ func New(id ProducerID, timeout time.Duration, now time.Time) Txn {
 	}
 }
 
-// This method returns the transaction in state s. The time Updated never goes back.
+// to returns a copy of the transaction with the status s. It sets Updated to now, unless that would move Updated back.
 func (t *Txn) to(s Status, now time.Time) Txn {
 	if !s.Follows(t.Status) {
 		panic(fmt.Sprintf("producer %v: from %v to %v", t.Producer, t.Status, s))
@@ -124,9 +124,9 @@ func (t *Txn) Completed(now time.Time) Txn {
 	return n
 }
 
-// Retired returns the state after the producer id was retired. The producer then has the highest epoch, which fences
-// all producers of the id. Open transactions in the given partitions are aborted. But a decided commit is final: it
-// keeps its own partitions, and topics is ignored.
+// Retired returns the state after the producer id was retired. The epoch is then the highest one, which fences all producers that
+// use this id. Open transactions in the partitions of topics are aborted. But if the transaction is already decided as a commit,
+// it keeps that decision and its own partitions, and the argument topics is ignored.
 func (t *Txn) Retired(topics Topics, now time.Time) Txn {
 	if !now.After(t.Updated) { // the time must be unique: see Prepared
 		now = t.Updated.Add(time.Millisecond)

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Txns is the hard state of the transactional ids of a shard that are in memory.
+// Txns is the hard state of a shard's transactional ids. It covers only the ids that are in memory.
 type Txns struct {
 	byID map[string]entity
 }

@@ -1,7 +1,7 @@
-// Package brokersettings keeps reading the settings that the brokers share with kcoord. Package config decides which
-// of their values apply.
+// Package brokersettings polls the brokers for the settings that they have in common with kcoord. Package config decides which of
+// the brokers' values apply.
 //
-// Each node of a quorum asks all brokers itself, also as a follower. So the nodes agree without storing anything, and a
+// Each node of a quorum asks all brokers itself, even while it is a follower. So the nodes agree without storing anything, and a
 // new leader has the values before its first request.
 package brokersettings
 
@@ -71,7 +71,8 @@ func New(log zerolog.Logger, names ...string) *Watcher {
 	}
 }
 
-// Updates returns a channel with the latest values. It gets one after the first attempt, and one after each change.
+// Updates returns a channel with the latest known settings. The Watcher sends them after its first attempt to read them, and
+// after each change.
 func (w *Watcher) Updates() <-chan Known { return w.updates }
 
 // Latest returns the values of the latest update.
@@ -178,7 +179,8 @@ func (w *Watcher) askAll(ctx context.Context, s cluster.Sender) (refusal, err er
 	return refusal, err
 }
 
-// askOffsetsTopic reads the limit of __consumer_offsets. After a failure or a refusal, the earlier value stays.
+// askOffsetsTopic reads the setting max.message.bytes of __consumer_offsets. After a failure or a refusal, the earlier value
+// stays.
 func (w *Watcher) askOffsetsTopic(ctx context.Context, s cluster.Sender, node int32) error {
 	const key = "max.message.bytes"
 	topic := entity.Topic(entity.Group)

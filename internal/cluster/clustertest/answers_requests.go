@@ -39,7 +39,8 @@ func stable(req *kmsg.OffsetFetchRequest) kmsg.Request {
 	return req
 }
 
-// commit commits the offset 9 without a member. From version 10 on, it has the id of a deleted topic.
+// commit returns a request that commits the offset 9 without a member id. From version 10 on, the request identifies its topic by
+// the id of a deleted topic.
 func commit(version int16, id, topic string) kmsg.Request {
 	p := kmsg.OffsetCommitRequestTopicPartition{Offset: 9, LeaderEpoch: 3, Metadata: new("m")}
 	return &kmsg.OffsetCommitRequest{Version: version, Group: id, Generation: -1, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{

@@ -34,7 +34,8 @@ func (l Log) End() int64 {
 	return l.Batches[len(l.Batches)-1].Next
 }
 
-// endOf returns the log's latest epoch up to the asked one, and the end of that epoch. Both are -1 if they are unknown.
+// endOf returns the log's latest leader epoch that is not above the requested one, and the end offset of that epoch. Both are -1
+// if they are unknown.
 func (l Log) endOf(asked int32) (epoch int32, end int64) {
 	epoch = asked
 	for i, e := range l.Epochs {

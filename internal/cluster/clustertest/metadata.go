@@ -18,7 +18,7 @@ func NodeAt(id int32, address string) Node {
 	return Node{NodeID: id, Host: at.Addr().String(), Port: int32(at.Port())}
 }
 
-// Metadata answers in the version of the request. A list of all topics has only those in Topics, in random order.
+// Metadata answers in the version of the request. A request for all topics gets only those in b.Topics, in random order.
 func (b *Broker) Metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := req.ResponseKind().(*kmsg.MetadataResponse)
 	resp.Brokers = slices.Clone(b.Nodes)

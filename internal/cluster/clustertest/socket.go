@@ -80,7 +80,7 @@ func Encode(resp kmsg.Response) []byte {
 	return resp.AppendTo(tags)
 }
 
-// Reply sends a response in the version that it has, and reports whether the connection is still open.
+// Reply sends resp, encoded in the version that is set in resp. It reports whether the connection is still open.
 func (c Call) Reply(resp kmsg.Response) bool { return c.ReplyBytes(Encode(resp)) }
 
 // ReplyBytes is like Reply, but takes the bytes that follow the correlation id.

@@ -144,12 +144,13 @@ func loadAWSConfig(ctx context.Context, profile string) (aws.Config, error) {
 	return c, nil
 }
 
-// namesIdentity reports whether a profile has credentials. Otherwise the SDK would use the role of the machine.
+// namesIdentity reports whether an AWS profile has credentials. With a profile that has none, the SDK would fall back to the role
+// of the machine.
 func namesIdentity(p config.SharedConfig) bool {
 	return p.Credentials.HasKeys() || cmp.Or(p.RoleARN, p.CredentialSource, p.CredentialProcess, p.SSOAccountID, p.LoginSession) != ""
 }
 
-// renewEarly replaces credentials before they expire, because a session at the broker ends with them.
+// renewEarly makes the cache replace credentials before they expire. A session at the broker ends when its credentials expire.
 func renewEarly(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 5 * time.Minute }
 
 func hasAccessKey(c aws.Config) bool {

@@ -86,7 +86,7 @@ func parseJAAS(entry string) (map[string]string, error) {
 	return options, nil
 }
 
-// withPrefix returns the options whose names have a prefix. The prefix is removed.
+// withPrefix returns the options whose names begin with prefix. The returned names lack that prefix.
 func withPrefix(options map[string]string, prefix string) map[string]string {
 	found := map[string]string{}
 	for name, value := range options {

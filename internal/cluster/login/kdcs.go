@@ -11,7 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// kdcPatience is how long a login waits for a KDC before it also asks the next one. The library needs up to 10 s to give up.
+// kdcPatience is how long a login waits for a KDC before it also asks the next one. The Kerberos library itself takes up to 10 s
+// to give up on a KDC.
 const kdcPatience = 2 * time.Second
 
 var errKDCDown = errors.New("check that the KDC in krb5.conf runs")

@@ -110,7 +110,8 @@ func (g *gssapi) authenticate(ctx context.Context, addr string) (sasl.Session, [
 	return mechanism.Authenticate(ctx, net.JoinHostPort(g.names[host], port))
 }
 
-// ensureTicket leaves a valid ticket for a broker in g.client. While the KDC is down, old tickets serve until they expire.
+// ensureTicket makes sure that g.client has a valid ticket for the broker on host. While the KDC is down, it keeps using old
+// tickets until they expire.
 func (g *gssapi) ensureTicket(ctx context.Context, host string) error {
 	if time.Now().Before(g.reloadAt) {
 		if name, err := g.getTicket(ctx, g.client, host, g.names[host]); err == nil {
@@ -182,7 +183,8 @@ func (g *gssapi) getTicket(ctx context.Context, c *client.Client, host, known st
 	return "", fmt.Errorf("the KDC does not know %s: %w", strings.Join(tried, " or "), errUnknownBroker)
 }
 
-// reverseName returns the name of an IP address, which Java's clients use too. It returns "" for other hosts.
+// reverseName looks up the host name of an IP address, as Java's clients do. It returns "" if host is not an IP address, or has
+// no name.
 func reverseName(ctx context.Context, host string) string {
 	if names, _ := net.DefaultResolver.LookupAddr(ctx, host); len(names) > 0 {
 		return names[0]

@@ -46,7 +46,8 @@ func (f Facts) unadvertised(broker int32) []string {
 	})
 }
 
-// leadsTo reports whether a broker's advertised address is that of a sidecar. For ":9192", a broker advertises its host name.
+// leadsTo reports whether a broker's advertised address is that of a sidecar. An address without a host, such as ":9192", stands
+// for the broker's host name, so only its port is compared.
 func leadsTo(advertised, sidecar string) bool {
 	return advertised == sidecar || strings.HasPrefix(advertised, ":") && strings.HasSuffix(sidecar, advertised)
 }
@@ -128,7 +129,7 @@ func (f Facts) checkReplicas(topic string) error {
 	return nil
 }
 
-// CheckVerification fails unless the brokers' questions about transactions reach kcoord.
+// CheckVerification returns an error unless the requests with which brokers verify transactions reach kcoord.
 func (f Facts) CheckVerification() error {
 	if err := f.checkReplicas(TransactionsTopic); err != nil {
 		return err

@@ -19,8 +19,8 @@ type Handover struct {
 	inSyncAt time.Time
 }
 
-// Successors returns the brokers whose sidecars may take over, or nil if no handover is due. Call it regularly with this
-// sidecar's broker.
+// Successors returns the brokers whose sidecars may take over from this one, or nil if no handover is due. Call it regularly, and
+// pass the node id of this sidecar's broker.
 func (h *Handover) Successors(now time.Time, broker int32) []int32 {
 	f := h.Layout.Facts()
 	if f == nil {

@@ -11,8 +11,9 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// Isolation notices that a sidecar is cut off from a quorum that works. Kafka sends clients to such a sidecar until its
-// broker stops. A missing leader alone is not enough, because a quorum without a majority would then stop all brokers.
+// Isolation detects that a sidecar is cut off from its quorum while the rest of the quorum works. Kafka keeps sending clients to
+// such a sidecar until the sidecar's broker stops. A sidecar does not count as isolated merely because it knows no leader. If it
+// did, a quorum that lost its majority would stop all brokers.
 //
 // A follower with a full or stalled disk is not isolated: it still passes requests to the leader.
 type Isolation struct {
@@ -36,7 +37,7 @@ var ErrIsolated = errors.New("this sidecar is cut off from its quorum, which wor
 	"check the network between the quorum ports, quorum.ssl.* and quorum.node.principals")
 
 const (
-	// isolationDelay is the shortest time for which the quorum must work without this node.
+	// isolationDelay is the minimum time for which the quorum must work without this node before the node counts as isolated.
 	isolationDelay    = 10 * time.Second
 	isolationInterval = time.Second
 	// evidenceLifetime is how long a check that found the quorum working without this node stays valid. So a single check without

@@ -69,7 +69,8 @@ const (
 	maxLeadersAge = 2 * time.Second
 	// layoutFreshness is how long one Metadata response is reused while kcoord takes over many groups or transactional ids.
 	layoutFreshness = 50 * time.Millisecond
-	// layoutPause replaces the interval while the account may not describe the internal topics, because brokers log each denial.
+	// layoutPause is the pause between two reads of the internal topics while kcoord's account lacks the right to describe them.
+	// It replaces the usual interval, because brokers log each denial.
 	layoutPause = 30 * time.Second
 )
 
@@ -181,7 +182,7 @@ func (f *Facts) addSidecars(nodes []Node, brokerOf map[int32]int32) {
 	}
 }
 
-// Facts returns the latest facts without a request, or nil if the broker has never answered.
+// Facts returns the latest facts, or nil if the broker has never answered. It sends no request.
 func (l *Layout) Facts() *Facts { return l.facts.Load() }
 
 // SeesDataBrokers reports whether this node has found a live broker without a sidecar.

@@ -46,7 +46,8 @@ type Placement struct {
 	IsStale bool
 }
 
-// ReadPlacement asks a broker. It does not create the topics.
+// ReadPlacement asks a broker where the replicas of the two internal topics are. It does not create these topics if they are
+// missing.
 func ReadPlacement(ctx context.Context, broker kmsg.Requestor) (Placement, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(OffsetsTopic)}, {Topic: new(TransactionsTopic)}}

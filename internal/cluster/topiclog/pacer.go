@@ -36,7 +36,7 @@ type pacer struct {
 
 func newPacer() *pacer { return &pacer{fetchBytes: maxFetchBytes} }
 
-// fetch repeats a request until the quota lets its response pass.
+// fetch sends a Fetch request, and repeats it while the broker's quota allows only a throttle time as the response.
 func (p *pacer) fetch(ctx context.Context, leader kmsg.Requestor, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	for {
 		if pause := time.Until(p.resumeAt); pause > 0 && wait.Sleep(ctx, pause) != nil {

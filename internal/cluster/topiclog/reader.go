@@ -17,12 +17,13 @@ import (
 // A Reader waits for a new leader's high watermark with this many attempts, and this pause between them.
 const attempts, backoff = 50, 100 * time.Millisecond
 
-// Consume handles the bytes of a fetch from an offset. They may begin with earlier batches, and end within a batch. It
-// returns the offset after the last batch that it has handled, also with an error.
+// Consume handles the bytes that were fetched from the given offset. The bytes may begin with batches before that offset, and may
+// end in the middle of a batch. Consume returns the offset after the last batch that it has handled, even if it also returns an
+// error.
 type Consume func(batches []byte, from int64) (next int64, err error)
 
-// Reader reads one partition from its beginning. It follows elections, and fails if the new leader lacks records that it
-// has consumed. It is not safe for concurrent use.
+// Reader reads one partition from its beginning. After an election it continues at the new leader, but fails if that leader lacks
+// records that were already consumed. A Reader is not safe for concurrent use.
 type Reader struct {
 	topic     Topic
 	partition int32

@@ -107,8 +107,8 @@ func (t Topic) verify(ctx context.Context, leader cluster.RequestorFunc, parts [
 	for _, topic := range resp.Topics {
 		for _, answer := range topic.Partitions {
 			if p := asked[answer.Partition]; p != nil {
-				// A leader answers with an earlier epoch if it has no record of the asked one. Then the logs differ, even
-				// if the leader's log is longer (KIP-279).
+				// If the leader has no record in the requested epoch, it answers with an earlier epoch. Then its log differs from
+				// the one that was read, even if its log is longer (KIP-279).
 				lacksEpoch := 0 <= answer.LeaderEpoch && answer.LeaderEpoch < p.Verify.Epoch
 				p.Err, p.End = kerr.ErrorForCode(answer.ErrorCode), min(answer.EndOffset, p.Verify.Offset)
 				p.IsTruncated = p.Err == nil && p.End >= 0 && (p.End < p.Verify.Offset || lacksEpoch)
@@ -117,7 +117,7 @@ func (t Topic) verify(ctx context.Context, leader cluster.RequestorFunc, parts [
 	}
 }
 
-// listOffsets returns the offsets at a timestamp. The parts without an offset have an error.
+// listOffsets returns the offset of each part at a timestamp. If a part is missing from the result, its field Err says why.
 func (t Topic) listOffsets(ctx context.Context, leader cluster.RequestorFunc, parts []*Part, timestamp int64) map[*Part]int64 {
 	if len(parts) == 0 {
 		return nil

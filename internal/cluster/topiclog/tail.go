@@ -29,8 +29,8 @@ type Part struct {
 	// Tail sets the other fields.
 	Batches    []byte // they begin after From if the log does
 	Start, End int64  // the first offset, and the high watermark
-	// IsTruncated means that the leader lacks some records that the caller has read: all from End on, and maybe earlier
-	// ones. There are no batches.
+	// IsTruncated means that the leader lacks some records that the caller has read: all from the offset End on, and maybe
+	// earlier ones. The result then contains no batches.
 	IsTruncated bool
 	// IsExhausted means that the read position is below End, but the leader has sent no batch, although the response had room for
 	// one. That happens because Redpanda hides some batches.

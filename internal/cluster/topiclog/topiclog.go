@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// PlainFetch is the last version of Fetch in which the leader cannot refer to a preferred replica (KIP-392). It needs no
-// topic id, which clusters with ZooKeeper may lack.
+// PlainFetch is the last version of Fetch in which the leader cannot redirect the client to a preferred replica (KIP-392). This
+// version also needs no topic id, which clusters with ZooKeeper may lack.
 const PlainFetch = 10
 
 // Brokers is the part of *cluster.Client that this package uses.

@@ -92,8 +92,8 @@ func (r *Reader) Tag() (tag, size uint32) {
 // Offset returns the position of the next byte. Callers pass it to EndTag.
 func (r *Reader) Offset() int { return r.off }
 
-// EndTag is called after a known tagged field that began at the position start. Kafka decodes such a field by its type
-// and ignores the size, so only a strict reader checks it.
+// EndTag must be called after reading a known tagged field that began at the position start. Only a strict reader checks the
+// field's size, because Kafka decodes such a field by its type and ignores the size.
 func (r *Reader) EndTag(field string, start int, size uint32) {
 	if r.strict && !r.failed && uint64(r.off-start) != uint64(size) {
 		r.fail(field, fmt.Sprintf("tagged field has size %d but its content takes %d bytes", size, r.off-start))

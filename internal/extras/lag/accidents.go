@@ -40,8 +40,8 @@ func (s *Snapshot) WasCleared(id string) bool {
 	return a != nil && !a.Cleared.IsZero()
 }
 
-// Gone returns the most serious finding of each group that does not exist, in any order. Such a group was recently deleted or has
-// expired, or kcoord has refused its first commit.
+// Gone yields the groups that have findings although they do not exist, in any order, each with its most serious finding. Such a
+// group was recently deleted or has expired, or kcoord has refused its first commit.
 func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
 	return func(yield func(string, diagnosis.Kind) bool) {
 		for id := range s.evidence.Absent {

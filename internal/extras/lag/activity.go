@@ -50,7 +50,8 @@ func (a *activity) IsShare() bool { return a.isShare }
 // RetainedSince returns Scanned.RetainedSince.
 func (a *activity) RetainedSince() time.Time { return timeOf(a.retainedSince) }
 
-// appendTo appends the numbers that activity.read reads. The commit time is relative to base, so that a recent one is short.
+// appendTo encodes the activity as varints, which activity.read decodes. It stores the commit time relative to base, so that a
+// recent time takes few bytes.
 func (a *activity) appendTo(v *varints, base int64) {
 	members := int64(a.Members) << 3 // the lowest three bits hold the flags
 	if a.IsAtBroker {

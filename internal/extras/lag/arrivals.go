@@ -16,8 +16,9 @@ const (
 	keepArrivals = 10 * 60_000
 )
 
-// arrivals says when the records of a partition have arrived. It follows the partition's end from one computation to the next.
-// Timestamps cannot show an arrival, because producers choose them. Times are in milliseconds since 1970.
+// arrivals estimates when the records of a partition have arrived, by tracking the partition's end offset from one lag
+// computation to the next. The records' timestamps cannot tell that, because producers choose them. Times are in milliseconds
+// since 1970.
 type arrivals struct {
 	topicID [16]byte
 	askedAt int64     // the latest end is at least this new
@@ -63,7 +64,7 @@ func thinned(spans []arrival, now int64) []arrival {
 	return kept
 }
 
-// of returns the span of an offset, or the last span if the offset is beyond it.
+// of returns the span that contains an offset. If the offset is beyond all spans, it returns the last one.
 func (a *arrivals) of(offset int64) arrival {
 	return a.spans[sort.Search(len(a.spans)-1, func(i int) bool { return a.spans[i].end > offset })]
 }

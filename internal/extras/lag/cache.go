@@ -67,7 +67,7 @@ func (c *Cache) Rules() Rules {
 	return *c.rules
 }
 
-// Fresh returns a result that is newer than the call.
+// Fresh returns the result of a computation that starts after Fresh was called.
 func (c *Cache) Fresh(ctx context.Context, source Source) *Snapshot {
 	return c.await(ctx, source, c.next())
 }
@@ -155,7 +155,7 @@ func (c *Cache) runningFor() time.Duration {
 	return time.Since(c.running.began)
 }
 
-// isSmall reports whether the computation had so little work that each reader can have a new one.
+// isSmall reports whether the computation took so little work that it can be repeated for each reader.
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
 // isCheap reports whether the result is small and has no failures. After such a result, the next computation should be fast. If
@@ -163,7 +163,7 @@ func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 // one.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 
-// latestOf returns the latest run, or nil if there is none or it has read another source.
+// latestOf returns the latest run if that run has read the given source, and otherwise nil.
 func (c *Cache) latestOf(source Source) *run {
 	c.mu.Lock()
 	defer c.mu.Unlock()

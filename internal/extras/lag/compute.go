@@ -24,8 +24,8 @@ type Source interface {
 	// Scan visits each readable group of a shard. It may visit a group twice while the group moves between kcoord and the broker,
 	// and then the second visit counts. Several shards may be scanned at once. After an error, the visited groups still count.
 	Scan(shard int, visit func(Scanned)) error
-	// Ranges returns the ranges of the partitions of those topics that exist. After an error, the returned ones count
-	// nevertheless. Several calls may run at once.
+	// Ranges returns the offset range of each partition, for those topics that exist. The returned ranges are valid even if there
+	// is also an error. Several calls may run at once.
 	Ranges(topics []string) (Ranges, error)
 	// Lines answers queries about the timestamps of records, like timeline.Finder.
 	Lines([]timeline.Query) []*timeline.Line
@@ -136,8 +136,8 @@ func Compute(source Source, rules Rules, hasAges bool) *Snapshot {
 	return compute(source, nil, rules, 1, false, hasAges)
 }
 
-// compute scans as many shards at a time as there are workers. The previous snapshot may be nil. After a panic, the
-// result has no groups, and says why.
+// compute builds a snapshot. Each worker scans one shard at a time. The previous snapshot may be nil. After a panic, the result
+// has no groups, and contains the panic as an error.
 func compute(source Source, previous *Snapshot, rules Rules, workers int, keepPartitions, hasAges bool) *Snapshot {
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
 	c.rules, c.unjudged = rules, map[string]string{}

@@ -44,7 +44,8 @@ func (all checks) confirms(id string, c claim) bool {
 // without an error, this failure remains, and the problem stays unconfirmed.
 var errNotReread = errors.New("the group has just changed")
 
-// inquiry collects the claims for one kind of finding, and then checks them with one call of Reread.
+// inquiry collects the suspected problems (claims) for one kind of finding. Then it confirms them by reading their groups again,
+// with one call of Reread.
 type inquiry struct {
 	checks, previous       checks    // of this computation, and of the previous one
 	unconfirmed, confirmed []Suspect // the groups to read; the previous computation has confirmed the claims of the latter
@@ -66,7 +67,8 @@ func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 	}
 }
 
-// run reads the groups again. The function holds reports whether a group still agrees with its claim.
+// run reads the suspected groups again. The argument holds is a function that reports whether the second read of a group confirms
+// the suspected problem.
 func (q *inquiry) run(source Source, began time.Time, holds func(shard int, again *Scanned) bool) checks {
 	suspects := append(q.unconfirmed, q.confirmed...) // unconfirmed claims come first, because the time may not suffice for all
 	if len(suspects) == 0 {

@@ -19,7 +19,8 @@ type entry struct {
 	shareLag  int64 // the lag that the broker reports; only in a share group
 }
 
-// role says how the records after an entry's offset count. That depends on the group's members.
+// role says whether the records after an entry's offset count as lag, as unassigned, or as both. It depends on the group's
+// members.
 type role int64
 
 const (
@@ -31,7 +32,8 @@ const (
 	roleUnassigned
 	// roleLeft: the records count as unassigned, but not as lag. No member of the group subscribes to the topic any more.
 	roleLeft
-	// roleRest stands for all partitions of a subscribed topic that have neither an offset nor a member. Their records are unassigned.
+	// roleRest marks one entry that stands for the rest of a subscribed topic: all partitions that have neither an offset nor a
+	// member. Their records count as unassigned.
 	roleRest
 	// roleFailed: the lag is unknown, because the broker has failed for this partition of a share group.
 	roleFailed

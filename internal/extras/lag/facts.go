@@ -17,7 +17,8 @@ type Investigator interface {
 	Investigate(s *Snapshot, logs Ranges, previous Evidence) Evidence
 }
 
-// Evidence has the facts that do not follow from offsets. The maps have only the few groups and topics that need them.
+// Evidence contains the facts that cannot be derived from offsets. Its maps have entries only for the few groups and topics for
+// which these facts are needed.
 type Evidence struct {
 	RecordRetention               map[string]Setting // by topic
 	OwnRetention, BrokerRetention Setting            // of offsets

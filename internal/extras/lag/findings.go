@@ -6,7 +6,8 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
 
-// finding is a finding of a group in a shard. It is small, because each of a million groups may have some.
+// finding records one problem of a group in a shard. The struct is small, because each of a million groups may have several
+// findings.
 type finding struct {
 	group int32 // an index of shard.groups
 	rank  int32 // the result of diagnosis.Kind.Rank

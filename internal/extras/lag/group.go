@@ -71,7 +71,7 @@ type slowest struct {
 	pace      pace
 }
 
-// appendTo appends the numbers that slowest.read reads. The commit time is relative to base.
+// appendTo encodes p as varints, which slowest.read decodes. It stores the commit time relative to base.
 func (p *slowest) appendTo(v *varints, base int64) {
 	v.add(p.topic, p.partition, p.offset, p.record-p.offset, p.records, p.age, base-p.committed, int64(p.role))
 	p.pace.appendTo(v, base, p.records)
@@ -228,7 +228,8 @@ func (g *Group) appendTo(v *varints) {
 	}
 }
 
-// readOutline sets the fields that Snapshot.Outlines promises, and returns the numbers of the other fields.
+// readOutline decodes the fields of g that Snapshot.Outlines provides. It returns the remaining varints, which encode the other
+// fields.
 func (s *shard) readOutline(g *Group, p position, names []string) varints {
 	r := varints(s.data[p.at:])
 	g.ID, g.now, g.names, g.watchProblem = p.id, s.now, names, s.watchProblem
@@ -269,7 +270,8 @@ func (g *Group) Change() (perMinute int64, isKnown bool) {
 // IsOverdue is like IsLate, but a record must also have waited for Rule.LateAfter.
 func (g *Group) IsOverdue() bool { return g.IsLate() && duration(g.recordAge) >= g.Rule.LateAfter }
 
-// Slowest returns the partition that is most likely stuck, or the zero value if no record of a known age waits.
+// Slowest returns the partition that is most likely stuck. It returns the zero value if no partition has a waiting record whose
+// age is known.
 func (g *Group) Slowest() diagnosis.Partition {
 	p := &g.slowest
 	if p.age == 0 {

@@ -9,7 +9,8 @@ import (
 // maxCompiled limits the memory of the compiled patterns.
 const maxCompiled = 128
 
-// compiled shares patterns between groups and computations, because compiling one costs more than the rest of a group's lag.
+// compiled caches the compiled patterns for all groups and computations. Compiling a pattern costs more than all other work for a
+// group's lag.
 var compiled struct {
 	sync.Mutex
 	byPattern map[string]*topicregex.Regex // nil for a pattern that does not compile

@@ -68,7 +68,8 @@ func (r Rules) IgnoresTopic(topic string) bool {
 // toolSuffix matches the end of a default group id of Kafka's tools, such as "consumer-123" in "console-consumer-123".
 var toolSuffix = regexp.MustCompile(`^(consumer-\d+|share-consumer)$`)
 
-// toolOf returns "console" or "perf" for the default group of such a tool, and otherwise "".
+// toolOf returns "console" or "perf" if group is the default group id of Kafka's console consumer or performance tool. Otherwise
+// it returns "".
 func toolOf(group string) string {
 	tool, rest, _ := strings.Cut(group, "-")
 	isTool := tool == "console" || tool == "perf"

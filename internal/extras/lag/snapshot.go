@@ -29,7 +29,7 @@ type Snapshot struct {
 	BrokerEndsUnknown error
 	// Ranges has the offset ranges of the known partitions of the groups' topics. It is nil if HasPartitions is false.
 	Ranges Ranges
-	// LateEnds has the end of each partition that Group.Late returns for a group that is not ignored.
+	// LateEnds has the end offset of each partition in which a group is late (see Group.Late). Ignored groups do not count.
 	LateEnds map[timeline.Partition]int64
 
 	rules    Rules
@@ -131,7 +131,8 @@ func (v *varints) add(numbers ...int64) {
 	*v = b
 }
 
-// read is the reverse of add. A scrape reads hundreds of numbers for each group, so it avoids a call of binary.Varint for each.
+// read is the reverse of add. It decodes the numbers inline instead of calling binary.Varint, because a scrape reads hundreds of
+// numbers for each group.
 func (v *varints) read(numbers ...*int64) {
 	b, at := *v, 0
 	for _, n := range numbers {

@@ -79,8 +79,8 @@ type lateOffset struct {
 
 func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset) }
 
-// recall fills wasLate from the previous computation. A consumer may commit the same offset again and again, so only
-// an earlier computation knows when that offset was first committed.
+// recall fills wasLate with the partitions that were late in the previous computation. A consumer may commit the same offset
+// again and again, so the time of its first commit is available only from an earlier computation.
 func (s *subtraction) recall(previous *Group) {
 	s.wasLate, s.foundLate = s.wasLate[:0], 0
 	for p := range previous.latePartitions {
@@ -202,7 +202,7 @@ func (s *subtraction) lagOf(e *entry, l *log) (one Total) {
 	return one
 }
 
-// after returns the lag from an entry's offset on, whatever the entry's role is.
+// after returns the lag between an entry's offset and the end of its log. It ignores the entry's role.
 func (s *subtraction) after(e *entry, l *log, w timeline.Waiting) Total {
 	if s.group.isShare {
 		return OfShare(e.offset, e.shareLag, l.Range, l.line, s.now)

@@ -61,8 +61,8 @@ func (t Topic) IsUnread() bool { return t.records > 0 || t.uncommitted > 0 }
 // IsPartial reports whether the lag or its age is unknown in some partitions.
 func (t Topic) IsPartial() bool { return t.unknown > 0 }
 
-// Partitions returns the number and the lag of each partition, without its lost records. It returns none without
-// Cache.KeepPartitions.
+// Partitions yields each partition's number and its lag. The lag leaves out the lost records. Partitions yields nothing unless
+// Cache.KeepPartitions is set.
 func (t Topic) Partitions() iter.Seq2[int32, Total] {
 	return func(yield func(int32, Total) bool) {
 		for r := t.data; len(r) > 0; {

@@ -125,7 +125,7 @@ func (t Total) Age() (millis int64, isKnown bool) {
 	return t.age, t.partitions > 0 && t.age != unknownAge
 }
 
-// IsLate reports whether a record has waited for diagnosis.Late.
+// IsLate reports whether any record has waited for at least the duration diagnosis.Late.
 func (t Total) IsLate() bool { return t.recordAge >= diagnosis.Late.Milliseconds() }
 
 // Seconds is like Age, but returns nil if the age is unknown.

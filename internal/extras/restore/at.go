@@ -91,7 +91,7 @@ func lastKnown(events []history.Event) (known map[Partition]Target, listedAt tim
 	return known, listedAt
 }
 
-// isSampleOf reports whether a sample shows a position. Samples have no metadata.
+// isSampleOf reports whether a sample has the same position as p. It ignores the metadata, because samples have none.
 func isSampleOf(sample, p history.Position) bool {
 	sample.Metadata = p.Metadata
 	return sample.IsSame(p)

@@ -208,7 +208,7 @@ func (b *Batch) MayHaveRemovedAt(at time.Time) bool {
 	return b.cause().isTopicMissing && b.First().Sub(at) <= maxBatchPause && at.Sub(b.First()) <= maxRemovalDelay
 }
 
-// IsComplete reports whether the batch has all groups that its command has tried to change.
+// IsComplete reports whether the batch contains every group that the command behind the batch has tried to change.
 func (b *Batch) IsComplete() bool {
 	return b.IsExact() && len(b.groups) >= int(b.Changes[0].By.Command.Groups)
 }
@@ -216,7 +216,7 @@ func (b *Batch) IsComplete() bool {
 // IsForMany reports whether the batch was meant for several groups, even if it has changed only one.
 func (b *Batch) IsForMany() bool { return len(b.groups) > 1 || b.Changes[0].By.Command.Groups > 1 }
 
-// IsDoubtful reports whether all changes may be the ordinary work of consumers.
+// IsDoubtful reports whether every change in the batch could be an ordinary commit by a consumer.
 func (b *Batch) IsDoubtful() bool {
 	return !b.has(func(c GroupChange) bool { return c.Doubt != history.Possible })
 }

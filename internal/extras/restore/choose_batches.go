@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Choice says which batches an undo of many groups reverses. It is zero if the history has none. The oldest batches come first.
+// Choice lists the batches to reverse in an undo for many groups, oldest first. It is zero if the history has no such batch.
 type Choice struct {
 	Batches []*Batch
 	// Nearby lists the batches that may belong to the same command as the chosen one. Later lists the other batches that came
@@ -95,7 +95,7 @@ func (b *Batch) IsClear() bool {
 	return !b.isExpiry() && alone.doubt() == ""
 }
 
-// ChooseAt chooses the batch that has a change at a time.
+// ChooseAt chooses the batch that contains a change made at the given time.
 func ChooseAt(all []*Batch, at time.Time) Choice {
 	var found []*Batch
 	for _, unit := range []time.Duration{time.Millisecond, time.Second} { // the page shows whole seconds
@@ -112,8 +112,8 @@ func ChooseAt(all []*Batch, at time.Time) Choice {
 	return Choice{Batches: found}
 }
 
-// ChooseBetween chooses all changes in a range of time, which includes its ends. The end may be zero. Expiries are routine, so
-// they count only if the range has nothing else.
+// ChooseBetween chooses all changes between the times since and until, inclusive. The time until may be zero. Expiries are
+// routine, so it chooses them only if there are no other changes in the range.
 func ChooseBetween(changes []GroupChange, since, until time.Time) Choice {
 	q := history.Query{Since: since, Until: until}
 	changes = slices.DeleteFunc(changes, func(c GroupChange) bool { return !q.Overlaps(c.At, c.At) })

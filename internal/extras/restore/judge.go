@@ -11,7 +11,8 @@ import (
 // Evidence are the kinds of stored events that Judge needs.
 var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored, history.Gap}, Changes...)
 
-// LogStarts returns the first position in the partitions of some topics. It leaves out those that are unknown.
+// LogStarts returns the first position in each partition of the given topics. It leaves out the partitions whose first position
+// is unknown.
 type LogStarts func(topics []string) map[Partition]history.Position
 
 // Judge decides for each commit among the events whether it was ordinary work or, for example, a reset. It sets the commit's
@@ -162,7 +163,7 @@ func (v review) changes(isWanted func(*move) bool) (all []history.Change) {
 	return all
 }
 
-// ofCommit judges a commit that has moved an offset.
+// ofCommit classifies a commit that has moved an offset, for example as a reset. It returns the event with that classification.
 func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	switch {
 	case v.any(func(m *move) bool { return m.isWhileEmpty }):

@@ -23,7 +23,7 @@ type Mistake struct {
 	Events []history.EventID
 }
 
-// Mistakes returns the mistakes after a time, newest first. The other arguments are those of Undo.
+// Mistakes returns the mistakes that were made after since, newest first. The arguments events and current are as for Undo.
 func Mistakes(events []history.Event, since time.Time, current map[Partition]int64) (found []Mistake) {
 	all := changesIn(events)
 	mayCount := func(c *change) bool {
@@ -77,7 +77,7 @@ type candidate struct {
 // forgotten one.
 const maxLedger = 256
 
-// ledger follows the changes of one partition in their order, to find those that a later change has reversed or replaced.
+// ledger tracks the offset changes of one partition in order, to find those that a later change has reversed or replaced.
 type ledger struct {
 	open openChanges
 	// others holds the partition's offset from before each change that is not a mistake.

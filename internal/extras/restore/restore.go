@@ -22,11 +22,11 @@ type Target struct {
 	// IsSample means that the position comes from a periodic sample. So at the requested time, the group may already have had a
 	// higher offset.
 	IsSample bool
-	// IsStart means the start of the log. The other fields say nothing then.
+	// IsStart means that the target is the start of the log. The other fields are then meaningless.
 	IsStart bool
 }
 
-// Result says where the partitions go. The lists are sorted.
+// Result has the positions to which the offsets of partitions are to be set. Its lists are sorted.
 type Result struct {
 	Targets map[Partition]Target
 	// Reverses is the change that is undone by setting the offsets in Targets. Its field Count is the number of requests that
@@ -41,7 +41,7 @@ type Result struct {
 	// Candidates lists the changes that the operator may mean, oldest first, if Undo cannot choose one. The other fields are zero
 	// then.
 	Candidates []history.Event
-	// Nearby is a change of other partitions shortly before Reverses, or zero.
+	// Nearby is a change that affected other partitions shortly before the change in Reverses. It is zero if there was none.
 	Nearby history.Event
 }
 

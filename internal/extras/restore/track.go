@@ -208,7 +208,8 @@ func (t track) findConsumers(consumers map[client]bool) {
 	}
 }
 
-// findWhileEmpty sets the fields isWhileEmpty and isKeptByTool. Both depend on the partition's earlier committers.
+// findWhileEmpty sets the fields isWhileEmpty and isKeptByTool of each commit in the track. Both depend on who committed the
+// partition's offset before.
 func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 	const (
 		unknown = iota
@@ -248,8 +249,9 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 	}
 }
 
-// dropsEpoch reports whether a commit lacks the leader epoch that the previous one had. Consumers commit it, and most tools do not.
-// It ignores the topics of Kafka Streams, whose own commits there have a leader epoch only sometimes.
+// dropsEpoch reports whether a commit has no leader epoch, although the previous commit had one. Consumers include the epoch in
+// their commits, and most tools do not. The result is false for the topics of Kafka Streams, because Streams itself only
+// sometimes commits a leader epoch there.
 func (m *move) dropsEpoch() bool {
 	return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 && !IsPurged(m.Topic)
 }

@@ -152,7 +152,8 @@ func reverseOne(all []*change, i int, current map[Partition]int64) Result {
 	return r
 }
 
-// change is one act of an operator or an application, which may take several requests. Its Event is the latest of them.
+// change is one action of an operator or an application, which may consist of several requests. Its Event is that of the latest
+// request.
 type change struct {
 	history.Event
 	moves map[Partition]history.Change

@@ -17,7 +17,7 @@ type Policy struct {
 	ByID    map[string]string // legacy.clients.ids
 }
 
-// Decide returns the outcome of the old requests with a client id.
+// Decide returns how the policy treats old requests from the given client id.
 func (p Policy) Decide(id string) Outcome {
 	policy, isException := p.ByID[id]
 	if !isException {

@@ -1,7 +1,7 @@
 // Package entity names groups, transactional ids and partitions. It also has plain types for a group's members and offsets.
 package entity
 
-// Kind tells groups from transactional ids. Its values are the key types of FindCoordinator.
+// Kind says whether an entity is a group or a transactional id. Its values are the key types of FindCoordinator.
 type Kind int8
 
 // The kinds.

@@ -1,15 +1,15 @@
 // Package features describes a change of the cluster's features on its way through kcoord.
 //
-// Only the client's own connection can ask the cluster, and only the leader of a quorum can change kcoord's records. So
-// the node that gets the UpdateFeatures request drives the change (package featureupdate), and calls a Guard on the
-// leader (package featureguard):
+// The request must reach the cluster over the client's own connection, and only the leader of a quorum can change kcoord's
+// records. So the node that gets the UpdateFeatures request drives the change (package featureupdate), and calls a Guard on
+// the leader (package featureguard):
 //
 //  1. The cluster validates the request. This also checks the client's rights.
 //  2. Begin checks kcoord's records and the brokers', and stores the request.
 //  3. The cluster gets the request.
 //  4. Follow changes kcoord's records, or Cancel drops the request.
 //
-// If step 4 is lost, the leader follows by itself once the cluster shows the new levels.
+// If step 4 never happens, the leader changes its records by itself once the cluster shows the new levels.
 //
 // Nodes of different releases exchange these types, and the ledger stores a Request. So fields can be added, but not
 // renamed.

@@ -17,7 +17,7 @@ func WithActor(ctx context.Context, by Actor) context.Context {
 	return context.WithValue(ctx, actorKey{}, by)
 }
 
-// ActorOf returns the actor of WithActor, or the zero Actor.
+// ActorOf returns the actor that WithActor has stored in ctx, or the zero Actor.
 func ActorOf(ctx context.Context) Actor {
 	by, _ := ctx.Value(actorKey{}).(Actor)
 	return by

@@ -55,11 +55,11 @@ const (
 	fieldLeftBecause // follows its fieldLeft
 )
 
-// maxText limits the texts of an event that clients choose, in bytes.
+// maxText is the maximum size in bytes of each text in an event that comes from a client.
 const maxText = 1024
 
-// AppendEvent appends the stored form of an event. It cuts texts after maxText bytes, and leaves out the metadata of
-// offsets that exceeds maxMetadata.
+// AppendEvent appends the stored form of an event. It truncates each text to maxText bytes. It keeps at most maxMetadata bytes of
+// offset metadata in total, and omits the metadata that does not fit.
 func AppendEvent(b []byte, e Event) []byte {
 	const usualHeader, usualChange = 128, 16 // bytes
 	b = append(slices.Grow(b, usualHeader+usualChange*len(e.Changes)), eventVersion)
@@ -282,7 +282,8 @@ func appendBytes(b []byte, field protowire.Number, content []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), content)
 }
 
-// eachField visits the fields of b, each with its number or its text. It returns false if b is damaged, or visit does.
+// eachField calls visit for each field in b. It passes an integer value in n, and a bytes value in text. It returns false if b is
+// damaged, or if visit returns false.
 func eachField(b []byte, visit func(field protowire.Number, n int64, text []byte) bool) bool {
 	for len(b) > 0 {
 		field, wireType, size := protowire.ConsumeTag(b)

@@ -24,7 +24,8 @@ const (
 	allFlags    = 1<<iota - 1
 )
 
-// appendChanges stores each change as Before, After, the topic if it is new, and the partition.
+// appendChanges encodes each change as Before, After, the topic and the partition. It omits the topic if the previous change has
+// the same one.
 func appendChanges(b []byte, changes []Change) []byte {
 	var last Change
 	room := maxMetadata

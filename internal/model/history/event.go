@@ -111,8 +111,8 @@ const (
 	Possible       // it may just as well be that work
 )
 
-// Actor is the client or operator behind an event. Unknown fields are empty. The zero value is kcoord itself, or
-// an unknown client in an event of the broker.
+// Actor is the client or operator behind an event. Unknown fields are empty. The zero value stands for kcoord itself. But if the
+// event happened at the broker, it stands for an unknown client.
 type Actor struct {
 	Principal       string
 	User            string // the name that kcoord's own commands send; not verified
@@ -130,7 +130,7 @@ type Command struct {
 	Groups int32 // how many it has tried to change
 }
 
-// Change is the change of one partition's offset. A sample has only the position After.
+// Change is the change of one partition's offset. In a periodic sample of the offsets, After is set, but Before is not.
 type Change struct {
 	Topic         string
 	Partition     int32

@@ -8,7 +8,8 @@ import (
 
 // Committer identifies the sender of commits by short hashes.
 type Committer struct {
-	// client is a hash of the principal and the client id. It lacks the host, which often changes in a restart.
+	// client is a hash of the principal and the client id. It does not include the host, because the host often changes when a
+	// client restarts.
 	client uint16
 	// session tells the members with the same client id apart. For a client that is not a member, it identifies the connection.
 	session          uint16
@@ -270,7 +271,8 @@ func (h *Habit) Note(causes Cause) {
 	}
 }
 
-// IsUnusual reports whether the latest commit needs an event, even if it has not moved this offset back.
+// IsUnusual reports whether the latest commit must be recorded as an event, even if that commit has not lowered the partition's
+// offset.
 func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
 
 // Context returns the facts that the history stores with a change of the offset, so that the change can be judged later. The

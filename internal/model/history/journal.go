@@ -28,7 +28,8 @@ type Journal struct {
 	runs     []run // the least recently repeated one first
 }
 
-// run is a series of events that differ only in their times and positions. Repeat counts the later ones in one record.
+// run is a series of events that differ only in their times and positions. Journal.Repeat gives the first few events their own
+// records, and counts the rest in the latest record.
 type run struct {
 	signature [sha256.Size]byte
 	key       Key    // of the latest record

@@ -34,7 +34,7 @@ const Watched Stream = 'w'
 // WatchedGroups returns the prefix of the keys that end with the id of a watched group.
 func WatchedGroups() []byte { return append(Watched.Prefix(), 'g') }
 
-// GroupOfKey returns the group of a record in any stream. That decides its shard.
+// GroupOfKey returns the id of the group to which a record's key belongs, in any stream. The group determines the record's shard.
 func GroupOfKey(key []byte) (id string, ok bool) {
 	if id, isWatched := bytes.CutPrefix(key, WatchedGroups()); isWatched {
 		return string(id), true

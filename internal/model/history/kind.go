@@ -18,7 +18,7 @@ const (
 	OffsetsExpired
 	GroupDeleted
 	GroupExpired
-	// Taken and GivenBack are moves between the broker and kcoord.
+	// Taken means that a group has moved from the broker to kcoord. GivenBack means that it has moved back.
 	Taken
 	GivenBack
 	Rebalanced
@@ -41,7 +41,7 @@ const (
 
 // The events of a transactional id. Txn.Rule tells them apart further.
 const (
-	// ProducerStarted gives a client a producer id or an epoch.
+	// ProducerStarted means that a client has received a producer id or an epoch.
 	ProducerStarted Kind = iota + 32
 	ProducerEvent
 )

@@ -4,6 +4,7 @@ package history
 type LogSample struct {
 	At      int64    // in milliseconds since 1970
 	TopicID [16]byte // zero: unknown
-	// Starts and Ends have an offset for each partition, by its number. It is None if the broker has not answered.
+	// Starts and Ends contain one offset for each partition, indexed by partition number. An offset is None if the broker has not
+	// answered.
 	Starts, Ends []int64
 }

@@ -76,7 +76,8 @@ func orderWatched(events []Event, times []time.Time) {
 	}
 }
 
-// InOrder returns the events of a group, oldest first. If their times contradict the log, the log decides.
+// InOrder returns the events of a group, oldest first. If their timestamps contradict their order in the log, the order in the
+// log wins.
 func InOrder(events []Event) []Event {
 	times, indexes := OrderedTimes(events), make([]int, len(events))
 	for i := range indexes {

@@ -12,7 +12,7 @@ type Passage struct {
 	Connection uint64
 	// Marks has the Mark of each committed offset, in any order. It is empty for a deletion.
 	Marks []uint64
-	// IsPlan means that the request is part of an operator's plan, which has the reason Detail.
+	// IsPlan means that the request is part of an operator's plan. Detail is then the reason for the plan.
 	IsPlan bool
 	Detail string
 }
@@ -26,7 +26,8 @@ const (
 	NotAccepted // also if the answer is unknown
 )
 
-// Mark identifies a committed offset well enough to find its request. It lacks the topic, which a request may name by its id.
+// Mark returns a fingerprint of a committed offset, which is enough to find the request that committed it. The fingerprint leaves
+// out the topic, because a request may identify the topic by id instead of by name.
 func Mark(partition int32, offset int64) uint64 {
 	return uint64(offset) ^ uint64(partition)*0x9e3779b97f4a7c15
 }

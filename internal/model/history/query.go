@@ -9,7 +9,7 @@ import (
 type Query struct {
 	Since, Until time.Time // both are included; zero: no limit
 	Kinds        []Kind    // empty: all
-	// Last selects only so many of the latest events that match; 0: all.
+	// Last limits the result to this number of matching events, and keeps the latest ones. 0 means no limit.
 	Last int
 	// WithCurrent appends a sample of the group's current offsets to the result. The sample is appended even if the group has no
 	// offsets. Some of the returned events may be newer than the sample.
@@ -19,7 +19,7 @@ type Query struct {
 // HasKind reports whether the query selects a kind.
 func (q Query) HasKind(k Kind) bool { return len(q.Kinds) == 0 || slices.Contains(q.Kinds, k) }
 
-// Overlaps reports whether the query selects a time in a range.
+// Overlaps reports whether the query's time range overlaps the range from first to last.
 func (q Query) Overlaps(first, last time.Time) bool {
 	return !last.Before(q.Since) && (q.Until.IsZero() || !first.After(q.Until))
 }

@@ -19,7 +19,7 @@ func (c Committer) MayContinue(earlier Committer) bool {
 	return c.client == earlier.client && c.host == earlier.host && c.session != earlier.session
 }
 
-// IsOf reports whether a committer was the last one to move the offset.
+// IsOf reports whether c is the committer that last changed the offset.
 func (h Habit) IsOf(c Committer) bool {
 	return h.relationTo(c.client, c.session, c.isMember) == SameCommitter
 }

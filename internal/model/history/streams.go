@@ -14,8 +14,8 @@ type StreamsTopic struct {
 	FormerGoneAt time.Time
 }
 
-// IsStreamsTopic reports whether a name ends like those of the topics that kafka-streams-application-reset deletes. They
-// begin with the group's id and a hyphen.
+// IsStreamsTopic reports whether a name has the suffix of an internal Kafka Streams topic, which kafka-streams-application-reset
+// would delete. The names of such topics also begin with the group's id and a hyphen.
 func IsStreamsTopic(name string) bool {
 	for _, suffix := range [...]string{"-changelog", "-repartition", "-subscription-registration-topic", "-subscription-response-topic"} {
 		if strings.HasSuffix(name, suffix) {

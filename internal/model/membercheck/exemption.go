@@ -20,9 +20,9 @@ func Exemption(id string) string {
 
 var plainID = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.:/@-]*$`)
 
-// Escape returns the name that stands for exactly one group in the list of exemptions. An id that YAML or the list could
-// misread becomes a regular expression without wildcards, such as (a[,]b). Brackets are preferred to backslashes, which
-// a properties file would remove.
+// Escape returns an entry for the list of exemptions that matches only the group with this id. If YAML or the list's parser could
+// misread the id, the entry is a regular expression without wildcards, such as (a[,]b). It escapes with brackets where it can,
+// because a properties file would remove backslashes.
 func Escape(id string) string {
 	if plainID.MatchString(id) {
 		return id

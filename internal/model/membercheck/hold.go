@@ -29,7 +29,8 @@ func (r *Record) hasPassed() bool {
 	return false
 }
 
-// UpdateHold makes r.Hold agree with IsHeld. It calls the function for the ids of the members only when a hold begins.
+// UpdateHold sets r.Hold if IsHeld is true, and clears it otherwise. The function members returns the ids of the group's members.
+// It is called only when r.Hold is newly set.
 func (r *Record) UpdateHold(members func() []string) {
 	if !r.IsHeld() {
 		r.Hold = nil

@@ -81,7 +81,7 @@ func compareNumbers(a, b Partition) int { return cmp.Compare(a.number, b.number)
 // Partition holds a partition's committed offset from before kcoord refused the group's commits. The group can return to that
 // offset without skipping records.
 type Partition struct {
-	// WayBack is the committed offset when the partition entered the record, or -1.
+	// WayBack is the offset that was committed at the time when this partition was added to the Record, or -1.
 	WayBack int64
 	// Refused is the offset that the client tried to commit in the request that added this partition to the Record.
 	Refused int64
@@ -208,7 +208,7 @@ func (r *Record) indexOf(name Fingerprint) int {
 	return slices.IndexFunc(r.Producers, func(p Producer) bool { return p.Name == name })
 }
 
-// enter adds the partitions that the record lacks. If a commit names one twice, the first offset counts.
+// enter adds the partitions that the record lacks. If a commit names a partition twice, enter uses the first offset.
 func (r *Record) enter(now time.Time, offsets []Offset, first int64) {
 	added := map[string]partitions{}
 	for _, o := range offsets {

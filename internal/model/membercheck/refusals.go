@@ -98,7 +98,8 @@ func (all partitions) firstOfEachKind() (kept partitions) {
 	return kept
 }
 
-// Warning is an effect of the machine: a commit without a member was refused, or accepted by the policy "warn".
+// Warning is an effect of the state machine. It reports a commit without a member, which was either refused, or accepted because
+// the policy is "warn".
 type Warning struct {
 	Group    string
 	By       Client

@@ -20,7 +20,7 @@ const (
 	MaxStalePause = 10 * time.Minute
 )
 
-// Group describes the transactional commits of a group that name no current member.
+// Group describes a group that has received transactional offset commits that did not name one of its current members.
 type Group struct {
 	ID string
 	// By and Seen are the sender and the time of the latest commit that named no member. They are zero if the group is listed
@@ -43,7 +43,8 @@ type Report struct {
 	Since       time.Time // earlier commits are known only if they were refused
 }
 
-// Table has the groups of one shard. It is soft state, which outlasts the eviction of a group. The zero value is empty.
+// Table tracks the groups of one shard whose transactional commits name no current member. It is soft state, but a group stays in
+// it even after the group is evicted from memory. The zero value is empty.
 type Table struct {
 	rows        map[string]*row
 	isTruncated bool

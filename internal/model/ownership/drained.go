@@ -2,7 +2,8 @@ package ownership
 
 import "strings"
 
-// StaticMember is a group member with an instance id. Its ID is empty while it joins again after its removal.
+// StaticMember is a group member with an instance id. ID is its member id, which is empty while a removed member is joining
+// again.
 type StaticMember struct{ Instance, ID string }
 
 // drainedMembers holds the static members that kcoord removed when it last gave the group back to the broker. Each of them joins

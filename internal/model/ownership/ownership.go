@@ -61,7 +61,8 @@ type Question struct {
 	Commit *Commit
 }
 
-// Commit is a transactional commit that names no current member. Check the client's rights first.
+// Commit is a transactional offset commit that names no current member of the group. The caller must first check the client's
+// rights.
 type Commit struct {
 	By         history.Actor // with the transactional id, and the member id and generation of the request
 	Version    int16
@@ -93,7 +94,7 @@ type Answer struct {
 	WasDrained bool
 	// IsGuarded is the result of State.IsGuarded.
 	IsGuarded bool
-	// Refusal is the error code for Question.Commit, or 0 if the broker may get it.
+	// Refusal is the error code for Question.Commit, or 0 if the commit may be forwarded to the broker.
 	Refusal int16
 }
 

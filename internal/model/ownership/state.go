@@ -149,7 +149,8 @@ func (s *State) Size() (size int) {
 	return size
 }
 
-// At returns the log offset of the private record with a key, or -1. It is always -1 for the record of a move.
+// At returns the log offset of the private record with the given key, or -1. It always returns -1 if the key is that of a move (a
+// change of owner).
 func (s *State) At(key []byte) int64 {
 	_, label, _ := ParseKey(key)
 	if r := *s.find(label); r != nil && bytes.HasPrefix(key, []byte(RecordPrefix)) {

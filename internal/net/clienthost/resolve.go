@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Resolve returns the address that a host in Kafka's settings stands for. Like Java, it takes one address of a name,
-// and prefers IPv4.
+// Resolve returns the IP address of a host in Kafka's settings. If a name has several addresses, Resolve picks only one and
+// prefers IPv4, like Java.
 func Resolve(ctx context.Context, host string) (netip.Addr, error) {
 	if addr, err := netip.ParseAddr(host); err == nil {
 		return addr.Unmap(), nil

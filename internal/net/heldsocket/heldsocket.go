@@ -23,7 +23,7 @@ type socket struct {
 	refuser  net.Listener // nil unless connections are reset
 }
 
-// The sockets belong to the process, like the file descriptors that it has inherited.
+// The sockets are global, because inherited file descriptors belong to the whole process.
 var (
 	mu      sync.Mutex
 	sockets []*socket
@@ -48,8 +48,9 @@ func Adopt(files []*os.File) (addrs []*net.TCPAddr, err error) {
 	return addrs, nil
 }
 
-// Matches reports whether a socket is the one that net.Listen would open for an address. All wildcards are equal, as
-// they are for net.Listen. A wildcard never matches a single host, because it would open the port to the network.
+// Matches reports whether a socket is the one that net.Listen would open for an address. All wildcard addresses are equal, as
+// they are for net.Listen. A wildcard socket never matches the address of a single host, because using that socket would open the
+// port to the network.
 func Matches(socket *net.TCPAddr, address string) bool {
 	want, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil || want.Port != socket.Port {
@@ -58,8 +59,8 @@ func Matches(socket *net.TCPAddr, address string) bool {
 	return want.IP.Equal(socket.IP) || socket.IP.IsUnspecified() && (want.IP == nil || want.IP.IsUnspecified())
 }
 
-// Listen is like net.Listen for TCP, but uses a held socket if an unused one matches. After that listener is closed,
-// new connections wait for the next process.
+// Listen is like net.Listen for TCP. But if the service manager holds an unused socket that matches the address, Listen uses that
+// socket. After such a listener is closed, new connections wait for the next process.
 func Listen(address string) (l net.Listener, err error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -76,8 +77,8 @@ func Listen(address string) (l net.Listener, err error) {
 	return net.Listen("tcp", address)
 }
 
-// Refuse closes a result of Listen, so that new connections fail until Listen is called again. A held socket cannot
-// refuse them, so they are accepted and reset at once.
+// Refuse closes a listener that Listen has returned, so that new connections fail until Listen is called again. A socket that the
+// service manager holds cannot refuse connections, so they are accepted and reset at once.
 func Refuse(l net.Listener) error {
 	mu.Lock()
 	defer mu.Unlock()

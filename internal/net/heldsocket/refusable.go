@@ -53,7 +53,8 @@ func (s *Refusable) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// Close does not refuse connections at a held socket, because they wait for the next process.
+// Close closes the listener. If a service manager holds the socket, new connections are not refused: they wait for the next
+// process.
 func (s *Refusable) Close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -47,7 +47,8 @@ func Dial(ctx context.Context, address string, owner User) (net.Conn, error) {
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: nc.RemoteAddr(), Err: err}
 }
 
-// withoutWildcard returns the address at which a connection to a wildcard arrives.
+// withoutWildcard replaces a wildcard host, such as 0.0.0.0, with the loopback address at which a connection to it arrives. It
+// returns other addresses unchanged.
 func withoutWildcard(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	switch ip, _ := netip.ParseAddr(host); {

@@ -44,7 +44,7 @@ func socketAt(at netip.AddrPort) (_ Socket, exists bool) {
 	return s, err == nil
 }
 
-// searchListening prefers the sockets in the same order as the kernel.
+// searchListening finds the socket that listens at an address. If several sockets match, it picks the one that the kernel would.
 func searchListening(at netip.AddrPort) (_ Socket, exists bool) {
 	all := map[netip.Addr]Socket{}
 	readListening("/proc/net/tcp", at.Port(), all)
@@ -61,8 +61,9 @@ func searchListening(at netip.AddrPort) (_ Socket, exists bool) {
 	return Socket{}, false
 }
 
-// readListening adds the sockets that listen on a port. A table begins with the listening sockets, so the number of connections
-// does not matter. Package procfs would read them all.
+// readListening reads a file such as /proc/net/tcp, and adds the sockets that listen on a port to the map. The file lists the
+// listening sockets first, so readListening stops after them, however many connections follow. Package procfs would read the
+// whole file.
 func readListening(file string, port uint16, all map[netip.Addr]Socket) {
 	f, err := os.Open(file)
 	if err != nil { // IPv6 is off

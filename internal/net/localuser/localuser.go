@@ -88,7 +88,7 @@ func (e NotOperatorError) Error() string {
 	return text
 }
 
-// Operator returns the user at the other end of a connection, and an error unless that is an operator.
+// Operator returns the user at the other end of a connection. It also returns an error if that user is not an operator.
 func Operator(nc net.Conn) (User, error) { return asOperator(peerOf(nc)) }
 
 func asOperator(u User, err error) (User, error) {

@@ -19,8 +19,8 @@ type socketID struct {
 
 var netlinkHasWorked atomic.Bool
 
-// askNetlink returns one socket within microseconds, however many there are. It returns errors.ErrUnsupported
-// if the kernel or the systemd unit does not allow the question.
+// askNetlink looks up one socket through netlink. This takes microseconds, no matter how many sockets are open. It returns
+// errors.ErrUnsupported if the kernel or the systemd unit does not allow the query.
 func askNetlink(s socket) (Socket, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {

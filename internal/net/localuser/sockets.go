@@ -54,8 +54,8 @@ func searchTables(s socket) (int, error) {
 	return 0, ErrUnknown
 }
 
-// table is one of the kernel's lists of sockets. A search reads all of it, and any local user can cause one. So only one
-// runs at a time, and it answers all callers that have waited for it.
+// table is one of the kernel's lists of sockets. A search reads the whole list, and any local user can trigger a search. So only
+// one search runs at a time, and all callers that have waited for it share its result.
 type table struct {
 	read func(procfs.FS) (procfs.NetTCP, error)
 
@@ -64,7 +64,7 @@ type table struct {
 	owners map[socket]int // its result
 }
 
-// Java uses sockets of IPv6 for IPv4 too, so an address does not tell its table.
+// Java uses IPv6 sockets for IPv4 addresses too, so an address does not show which table lists its socket.
 //
 //nolint:staticcheck // these tables are for processes without netlink
 var tables = []*table{{read: procfs.FS.NetTCP}, {read: procfs.FS.NetTCP6}}

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/nowait"
 )
 
-// maxShort limits the bytes of a raw system call, because the garbage collector must wait for it.
+// maxShort limits how many bytes a raw system call transfers, because the garbage collector must wait until the call returns.
 const maxShort = 128 << 10
 
 // Socket either reads or writes. It is fastest if all calls pass the same connection. The zero value is ready for use.

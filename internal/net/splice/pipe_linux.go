@@ -25,8 +25,8 @@ func (p *Pipe) close() {
 	_, _ = unix.Close(p.readEnd), unix.Close(p.writeEnd) // Linux frees the descriptors even after an error
 }
 
-// From moves up to n bytes from a socket into a pipe, and waits for the first of them. The caller must pass them on with
-// Pipe.To. If no pipe is free or the system forbids splices, From reads nothing and returns neither a pipe nor an error.
+// From waits until a socket has data, and moves up to n bytes from it into a pipe. The caller must pass these bytes on with
+// Pipe.To. If no pipe is free or the system forbids splices, From reads nothing and returns nil, nil.
 func From(src *net.TCPConn, n int) (p *Pipe, err error) {
 	raw, err := src.SyscallConn()
 	if err != nil {
@@ -78,7 +78,8 @@ func (p *Pipe) To(dst *net.TCPConn) (int, error) {
 	return all - p.held, err
 }
 
-// move calls splice(2). The call does not block, so it bypasses Go's scheduler for the same reason as package shortio.
+// move calls splice(2) as a raw system call. The call does not block, so Go's scheduler need not know of it. Package shortio
+// explains why that saves CPU.
 func move(to, from, n int) (int, unix.Errno) {
 	for {
 		moved, _, errno := unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(n), unix.SPLICE_F_NONBLOCK)

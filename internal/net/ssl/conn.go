@@ -142,8 +142,8 @@ func (c *Conn) ReadArrived(b []byte) (n int) {
 	return n
 }
 
-// Write sends plain text. If a buffer is free, one system call sends many of its records. After an error, the peer may have
-// got any part of b, and all later writes fail.
+// Write encrypts and sends b. If a buffer of package bulk is free, it sends many TLS records with one system call. After an
+// error, the peer may have received any part of b, and all later writes fail.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()

@@ -52,7 +52,8 @@ func OpenIssuer(settings Settings, validity time.Duration) (*Issuer, error) {
 	return &Issuer{stores: stores, validity: validity, key: key, issued: map[[sha256.Size]byte]issued{}}, nil
 }
 
-// canSign reports whether c may sign certificates. Version 1 has no extensions that could forbid it.
+// canSign reports whether c may sign certificates. An X.509 version 1 certificate always may, because it has no extensions that
+// could forbid signing.
 func canSign(c *x509.Certificate) bool {
 	return c.Version == 1 || c.IsCA && (c.KeyUsage == 0 || c.KeyUsage&x509.KeyUsageCertSign != 0)
 }
@@ -60,8 +61,9 @@ func canSign(c *x509.Certificate) bool {
 // Reload reads the authority again, like Stores.Reload.
 func (i *Issuer) Reload() (changed bool, err error) { return i.stores.Reload() }
 
-// Issue returns a certificate with the subject and the alternative names of client, which the caller has verified. It
-// expires no later than client. The same certificate is returned for the first half of its lifetime.
+// Issue returns a certificate with the same subject and alternative names as the client's certificate. The caller must have
+// verified the client's certificate. The new certificate expires no later than the client's. Issue caches it, and reuses it
+// during the first half of its lifetime.
 func (i *Issuer) Issue(client *x509.Certificate) (*tls.Certificate, error) {
 	id, now, authority := sha256.Sum256(client.Raw), time.Now(), i.stores.current.Load().own
 	i.mu.Lock()

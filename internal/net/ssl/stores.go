@@ -158,7 +158,7 @@ func (s *Stores) Certificate() *x509.Certificate {
 // Trusted returns the trust store's certificates. The caller must not change them.
 func (s *Stores) Trusted() []*x509.Certificate { return s.current.Load().authorities }
 
-// ServerConfig returns the configuration of a listener. It follows reloads.
+// ServerConfig returns the configuration of a listener. Later reloads of the stores apply to it.
 func (s *Stores) ServerConfig() *tls.Config { return s.serverConfig() }
 
 func (s *Stores) serverConfig() *tls.Config {
@@ -182,7 +182,7 @@ func (c *content) configForClients() *tls.Config {
 	return cfg
 }
 
-// ClientConfig returns the configuration of a connection to addr (HOST:PORT). It does not follow reloads.
+// ClientConfig returns the configuration of a connection to addr (HOST:PORT). Later reloads of the stores do not apply to it.
 func (s *Stores) ClientConfig(addr string) *tls.Config {
 	c := s.current.Load()
 	cfg := c.config()

@@ -1,7 +1,7 @@
 // Package strangers limits how many connections a listener serves before their clients have authenticated.
 //
-// A new connection waits for a free place, so a burst of honest clients loses no connection. It waits only for a short
-// time, and then takes the place of an older one. So clients that stall cannot lock others out.
+// A new connection waits for a free place, so a burst of honest clients loses no connection. If no place becomes free within a
+// short time, the new connection evicts an older one. So clients that stall cannot lock others out.
 package strangers
 
 import (
@@ -40,8 +40,8 @@ type Place struct {
 	ready   chan struct{} // closed when the connection no longer waits
 }
 
-// Enter asks for a place for a new connection, and does not wait. If the connection loses its place, evict is called. It
-// must not call Leave.
+// Enter requests a place for a new connection, and does not wait. The function evict is called if the connection later loses its
+// place. evict must not call Leave.
 func (l *Limit) Enter(remote net.Addr, evict func()) *Place {
 	host, _, _ := net.SplitHostPort(remote.String())
 	p := &Place{limit: l, host: host, arrived: time.Now(), evict: evict, ready: make(chan struct{})}
@@ -52,7 +52,7 @@ func (l *Limit) Enter(remote net.Addr, evict func()) *Place {
 	return p
 }
 
-// Wait returns when the connection may be served, has left, or ctx has ended.
+// Wait blocks until the connection may be served, Leave is called, or ctx ends.
 func (p *Place) Wait(ctx context.Context) {
 	select {
 	case <-p.ready:

@@ -18,7 +18,7 @@ const tag = 0x6b63
 
 var key = []byte(rand.Text())
 
-// Fingerprint identifies a key, and does not reveal it. It is empty for a connection without a key, and a node that has not registered.
+// Fingerprint identifies a key without revealing it. It is empty if a connection has no key, or if a node has not registered.
 type Fingerprint string
 
 func fingerprintOf(key []byte) Fingerprint {

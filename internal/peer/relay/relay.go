@@ -7,13 +7,13 @@
 //
 // # Late requests
 //
-// The guards of package coordinator/txn compare the numbers of connections. They stay valid because of these rules:
+// The guards of package coordinator/txn compare connections by their sequence numbers. These rules keep the guards valid:
 //
 //   - A follower asks the leader for the numbers in the order in which it accepts the connections, and before their first
-//     response. So a producer's later connection has a higher number. Between two nodes, that needs a client that waits for
-//     a response on each new connection, as those that send ApiVersions do.
+//     response. So a producer's later connection has a higher number. For connections to different nodes, this holds only
+//     if the client waits for a response on each new connection. Clients that send ApiVersions do so.
 //   - A connection is relayed only in the session that has numbered it. In any other session, the follower closes it.
-//     If the guards do not apply to its client, it gets a new number instead.
+//     If the guards do not apply to its client, the connection gets a new number instead.
 //   - If the leader's response is lost, the follower closes the connection. An error code would tell the client that its
 //     request is over, although it may still take effect.
 //
@@ -101,8 +101,8 @@ type Leader interface {
 	// NumberConn asks for the number of a new connection, and does not block. Later calls get higher numbers. The caller must
 	// call the returned function, which waits for the number.
 	NumberConn() (await func(context.Context) (uint64, error))
-	// Relay returns the response to a request, from its correlation id on. It gives up when the channel stop is closed.
-	// The function broker answers the leader's questions until CloseConn.
+	// Relay returns the leader's response to a request. The bytes begin with the correlation id. Relay gives up when stop is
+	// closed. The callback in the argument broker answers the leader's questions until CloseConn is called.
 	Relay(stop <-chan struct{}, r Request, broker Asker) ([]byte, error)
 	// CloseConn releases a connection that Relay has used.
 	CloseConn(conn uint64)

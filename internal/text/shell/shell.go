@@ -13,14 +13,15 @@ import (
 // EncodedFlag tells kcoord that its arguments are percent-encoded, as in a URL.
 const EncodedFlag = "--percent-encoded"
 
-// Command returns a command for sh and bash in one printable line. The format has the fixed words, and %s for each
-// value. A value becomes one word, and a []string becomes one word for each element.
+// Command returns a command for sh and bash in one printable line. The format has the fixed words, and %s for each value. A value
+// becomes one word, and a []string becomes one word for each element.
 //
-// A command of kcoord contains no backslashes and no double quotes, so JSON and the console log show it unchanged. If
-// single quotes cannot protect a value, or if it looks like a flag, all values are percent-encoded.
+// If the format begins with "kcoord", the result contains no backslashes and no double quotes, so JSON and the console log show
+// it unchanged. If single quotes cannot protect a value, or if a value looks like a flag, all values are percent-encoded.
 //
-// Other programs cannot decode values, and neither can flags that the operator adds to a command. These may need backslashes,
-// so print them only as plain text. If the value of a flag looks like a flag itself, = joins the two.
+// Values are not percent-encoded in commands of other programs, or in flags that the operator is to add to a command. Such
+// results may contain backslashes, so print them only as plain text. If the value of a flag looks like a flag itself, the two are
+// joined as --flag=value.
 func Command(format string, values ...any) string {
 	words := make([][]string, len(values))
 	for i, v := range values {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// List names at most limit items, separated by commas, and says how many of a total are left out.
+// List joins the names of at most limit items with commas. If it names fewer than total items, it adds "and N more".
 func List[T any](items []T, total, limit int, name func(T) string) string {
 	var names []string
 	for _, item := range items[:min(len(items), limit)] {

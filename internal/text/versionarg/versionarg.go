@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// levels names the feature levels that are also the first number of a release.
+// levels maps the ambiguous numbers to their metadata.version. Each of them is both a feature level and a major version of Kafka.
 var levels = map[int]string{1: "3.0-IV1", 2: "3.1-IV0", 3: "3.2-IV0", 4: "3.3-IV0"}
 
 // Check returns an error if a number is ambiguous, because it could mean either a release or a feature level.

@@ -1,5 +1,5 @@
-// Package yamltext puts text with any characters into the YAML and JSON output of commands. It also parses the YAML that
-// people write within limits, and finds slips in it.
+// Package yamltext puts text with any characters into the YAML and JSON output of commands. It also parses handwritten YAML,
+// applies the limits below, and finds typing mistakes.
 //
 // # Limits
 //

@@ -39,7 +39,7 @@ func (c *Scheduler) Start() {
 // Pause is how long compactions wait after one has found no room.
 const Pause = 5 * time.Second
 
-// Postpone allows no further compaction for the time of Pause.
+// Postpone suspends compactions for the duration Pause.
 func (c *Scheduler) Postpone() {
 	set := func(isPostponed bool) {
 		c.mu.Lock()

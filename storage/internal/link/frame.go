@@ -63,8 +63,8 @@ func ReadJSON(r io.Reader, v any) error {
 	return json.Unmarshal(payload, v)
 }
 
-// Receive passes the messages of a Sender to handle until either fails. Then it closes the connection. A message is
-// valid only during the call.
+// Receive passes each message from a Sender to the function handle, until reading fails or handle returns an error. Then it
+// closes the connection. A message is valid only until handle returns.
 func Receive(c net.Conn, handle func(message []byte) error) (err error) {
 	var running sync.WaitGroup
 	done := make(chan struct{})

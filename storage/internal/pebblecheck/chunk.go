@@ -88,7 +88,7 @@ func (f *recordFile) chunkAt(at int) (chunk, bool) {
 	return c, ok && c.walNumber == f.walNumber
 }
 
-// records yields the records before the first bad chunk. Each one is valid until the next.
+// records yields the records before the first bad chunk. A record's bytes are valid only until the next iteration.
 func (f *recordFile) records() iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var record []byte

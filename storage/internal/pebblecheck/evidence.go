@@ -47,7 +47,8 @@ type correctedWAL struct {
 	end             *endWriter // may be nil
 }
 
-// Write changes p, which vfs.File allows. Pebble writes whole chunks of one block, followed by padding or the trailer.
+// Write corrects the chunk headers in p in place; vfs.File allows Write to modify p. Each write of pebble consists of whole
+// chunks of one block, followed by padding or the trailer.
 func (f *correctedWAL) Write(p []byte) (int, error) {
 	for rest := p; ; {
 		c, ok := parseChunk(rest)

@@ -82,7 +82,7 @@ func (f *recordFile) hasTrailer() bool {
 	return bytes.HasPrefix(f.data[f.end:], trailer)
 }
 
-// mayBeTorn reports whether a crash can explain the bad chunk at which the records of a WAL end.
+// mayBeTorn is for a WAL whose records end at a bad chunk. It reports whether a crash can have caused that chunk.
 func (f *recordFile) mayBeTorn() bool {
 	previous, distinct := f.syncOffset, 0
 	for c := range f.laterChunks() {

@@ -16,7 +16,7 @@ import (
 // tables hold the space that flushes need.
 var ErrPostponed = errors.New("the disk has no room for a compaction")
 
-// Compaction is the category of the files that can get ErrPostponed.
+// Compaction is the category of the files that compactions write. Writing them can fail with ErrPostponed.
 const Compaction vfs.DiskWriteCategory = "pebble-compaction"
 
 // Wrap returns a file system in which the files of a folder can use the disk's reserved space. If disk is nil, it returns base

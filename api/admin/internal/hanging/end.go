@@ -19,8 +19,9 @@ type Plan struct {
 	Start     int64 // its first offset
 }
 
-// End ends a hanging transaction with a marker, like Kafka's tool kafka-transactions. The marker must not reach
-// the producer's next transaction. So a known producer is paused meanwhile, and fenced if the marker may still arrive.
+// End ends a hanging transaction with a marker, like Kafka's tool kafka-transactions. The marker must not end the producer's next
+// transaction instead. So if the producer's transactional id is known, End pauses the producer while it writes the marker. If the
+// write fails but the marker may still arrive, End fences the producer.
 func (f *Finder) End(ctx context.Context, plan Plan, commit bool) error {
 	h, err := f.planned(ctx, plan)
 	if err != nil {

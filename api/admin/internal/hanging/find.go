@@ -34,7 +34,7 @@ type Txn struct {
 	// MayBeCommit is true if kcoord's log was restored, and had a committed transaction for this partition. The partition's open
 	// records belong either to that transaction or to a later one.
 	MayBeCommit bool
-	// IsAtBroker is true if one of the broker's transactional ids has the producer id.
+	// IsAtBroker is true if the producer id belongs to a transactional id that the broker coordinates.
 	IsAtBroker bool
 }
 
@@ -221,7 +221,8 @@ func (f *Finder) removeHidden(ctx context.Context, open map[topicinfo.OpenTxn]ka
 	return nil
 }
 
-// removeUndecided deletes some transactions from the map open, and returns a note with their partitions and the cause.
+// removeUndecided deletes from open the transactions for which isUndecided is true. It returns a message that names their
+// partitions and the cause, or nil if it has deleted none.
 func removeUndecided(open map[topicinfo.OpenTxn]kadm.DescribedProducer, isUndecided func(topicinfo.OpenTxn) bool, cause error) []string {
 	var partitions []string
 	for o := range open {

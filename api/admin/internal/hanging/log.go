@@ -49,7 +49,7 @@ type producerIn struct {
 	producer int64
 }
 
-// read returns the producers and partitions for which the brokers' coordinators will write a marker.
+// read returns each pair of producer and partition for which a broker's coordinator will still write a marker.
 func (l *brokerTxnLog) read(ctx context.Context, b cluster.Brokers) (map[producerIn]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, txnLogTimeout)
 	defer cancel()

@@ -12,11 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Conn is a client connection to the services that are registered with it. A handler gets the peer of the caller's
-// context, and its outgoing metadata. Each call has one request. Call options, headers and trailers are ignored.
+// Conn is a client connection to the services that are registered with it. A handler gets the peer and the outgoing metadata from
+// the caller's context. Each call has one request. Call options, headers and trailers are ignored.
 type Conn map[string]func(grpc.ServerStream) error
 
-// RegisterService adds the streams of a service. Call it before the first call.
+// RegisterService registers the stream handlers of a service. Register all services before the first RPC.
 func (c Conn) RegisterService(desc *grpc.ServiceDesc, service any) {
 	for _, s := range desc.Streams {
 		c["/"+desc.ServiceName+"/"+s.StreamName] = func(stream grpc.ServerStream) error { return s.Handler(service, stream) }

@@ -68,7 +68,7 @@ func (in *Inspector) FindBypasses(ctx context.Context, ids []string) (found map[
 	return found, failure
 }
 
-// bypassOf returns the evidence in one broker's answer, or "".
+// bypassOf looks in one broker's answer for a transaction that bypassed kcoord. It describes that transaction, or returns "".
 func (in *Inspector) bypassOf(t kmsg.DescribeTransactionsResponseTransactionState) (string, error) {
 	started := time.UnixMilli(t.StartTimestamp)
 	switch err := kerr.ErrorForCode(t.ErrorCode); {

@@ -65,7 +65,7 @@ func (g *Group) BrokerFailure() error {
 // Subscription tells which topics the group reads.
 func (g *Group) Subscription() lag.Subscription { return lag.SubscriptionOf(g.Readers()) }
 
-// Group returns a group without its offsets. If mayAskBroker is false, a group of the broker is an AtBrokerError.
+// Group returns a group without its offsets. If the broker owns the group and mayAskBroker is false, it returns an AtBrokerError.
 func (in *Inspector) Group(ctx context.Context, id string, mayAskBroker bool) (*Group, error) {
 	o, err := AskGroup[group.Observed](ctx, in.Coordinator, group.Observe{Group: id})
 	if err == nil {
@@ -104,7 +104,8 @@ func OwnGroup(o group.Observed) *Group {
 	return g
 }
 
-// GroupAtBroker asks the broker for a group without its offsets. A failure becomes the group's Code and Problem.
+// GroupAtBroker asks the broker to describe a group. It does not fetch the offsets. If the request fails, the error is in the
+// result's fields Code and Problem.
 func GroupAtBroker(ctx context.Context, b cluster.Brokers, id string) *Group {
 	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
 	defer cancel()

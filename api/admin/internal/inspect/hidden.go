@@ -17,7 +17,8 @@ import (
 // The broker leaves groups, transactional ids and offsets out of its answers if kcoord's account may not describe them. It
 // reports no error.
 
-// checkNoHiddenGroups fails if the broker's list lacks watched groups because of a missing right. The pattern may be nil.
+// checkNoHiddenGroups fails if the broker has omitted watched groups from its list because kcoord's account may not describe
+// them. The pattern may be nil.
 func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group, pattern *regexp.Regexp) error {
 	if !IsWatching(in.Node()) {
 		return nil

@@ -1,5 +1,5 @@
-// Package inspect reads groups, transactional ids and their history for the admin API. A result has the same form for both
-// owners. Errors that end a call have a gRPC status.
+// Package inspect reads groups, transactional ids and their history for the admin API. A result has the same form whether kcoord
+// or the broker owns the group or id. Errors that end a call have a gRPC status.
 package inspect
 
 import (

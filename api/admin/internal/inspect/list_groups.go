@@ -70,8 +70,8 @@ func (b *BrokerGroups) add(g *cluster.Group, members int) {
 	b.Groups = append(b.Groups, group.Listed{ID: g.Group, State: g.GroupState, Type: g.GroupType, ProtocolType: g.ProtocolType, Members: members})
 }
 
-// ListAtBroker lists the broker's groups. If isForLag is set, it counts their members, and also returns the groups that the
-// watcher does not know, with their offsets.
+// ListAtBroker lists the broker's groups. If isForLag is set, it also counts their members, and fills unwatched: the groups that
+// the watcher does not know, each with its offsets.
 func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag bool) (list BrokerGroups, unwatched []*Group) {
 	b, n := in.Brokers(), in.Node()
 	if b == nil {
@@ -110,7 +110,8 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 	return list, unwatched
 }
 
-// addWatched adds the groups that the watcher knows, and returns the others.
+// addWatched adds the groups that the watcher knows to b, unless kcoord has them. It returns the groups that the watcher does not
+// know.
 func (b *BrokerGroups) addWatched(n *coordinator.Node, all []*cluster.Group) (others []*cluster.Group) {
 	for _, g := range all {
 		switch found, isWatched := n.Watcher().Find(g.Group); {
@@ -123,7 +124,8 @@ func (b *BrokerGroups) addWatched(n *coordinator.Node, all []*cluster.Group) (ot
 	return others
 }
 
-// ReadAgain asks the broker again for groups from ListAtBroker or ShareGroups. It returns those whose offsets it has got.
+// ReadAgain asks the broker again for groups that ListAtBroker or ShareGroups has returned. It returns the groups whose offsets
+// it could read, and all share groups.
 func (in *Inspector) ReadAgain(ctx context.Context, groups []*Group) ([]*Group, error) {
 	b := in.Brokers()
 	if b == nil {
@@ -138,7 +140,8 @@ func (in *Inspector) ReadAgain(ctx context.Context, groups []*Group) ([]*Group, 
 	return readAll(ctx, b, listed)
 }
 
-// readAll asks for the members and offsets of listed groups. It returns the groups whose offsets it has got, and all share groups.
+// readAll asks the brokers for the members and offsets of the listed groups. It returns the groups whose offsets it could read,
+// and all share groups.
 func readAll(ctx context.Context, b cluster.Brokers, listed []*cluster.Group) (all []*Group, _ error) {
 	membersErr := cluster.AddMembers(ctx, b, listed)
 	offsetsErr := cluster.AddOffsets(ctx, b, listed)

@@ -49,7 +49,7 @@ func ListTxns(ctx context.Context, c Coordinator, l txn.List) ([]ListedTxn, erro
 	return all, nil
 }
 
-// UnlistedError means that a broker has not listed its transactional ids.
+// UnlistedError means that the request to list a broker's transactional ids has failed.
 type UnlistedError struct{ error }
 
 func (e UnlistedError) Unwrap() error { return e.error }

@@ -69,8 +69,9 @@ func (c *Client) SharedRanges(ctx context.Context, topics []string) (lag.Ranges,
 	return c.sharedRanges.do(ctx, topics, c.Ranges)
 }
 
-// existing returns the ids of those topics that the brokers describe, and an error if they refuse some. Members may be
-// assigned any topics, and kadm fails for all topics if one is illegal or forbidden.
+// existing returns the ids of those topics that the brokers describe. It also returns an error if they refuse to describe some.
+// The topics need this check because a member's assignment can name any topic, and one illegal or forbidden topic makes kadm fail
+// for all of them.
 func (c *Client) existing(ctx context.Context, topics []string) (found map[string][16]byte, failed error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {

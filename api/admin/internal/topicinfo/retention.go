@@ -23,7 +23,7 @@ func (c *Client) RecordRetention(ctx context.Context, topics []string) map[strin
 	return settings
 }
 
-// OffsetRetention returns how long one of the brokers keeps the offsets of an idle group.
+// OffsetRetention returns how long the brokers keep the offsets of an idle group. It asks only one broker.
 func (c *Client) OffsetRetention(ctx context.Context) lag.Setting {
 	known := c.settings.OfBroker(ctx, cluster.Through(c.raw), cluster.AnyBroker, maxRetentionAge, cluster.OffsetsRetentionKey)
 	return retentionOf(known.OffsetsRetention(), known.Err)

@@ -100,8 +100,8 @@ func (c *Client) DescribeTxns(ctx context.Context, ids ...string) (kadm.Describe
 // each attempt can fail on one of them. franz-go does not retry by itself if the coordinator lookup for this request fails.
 const maxDescribeTries = 6
 
-// hasLostLookup reports whether a connection has failed before a coordinator was found. franz-go itself repeats a request
-// that has failed at the coordinator.
+// hasLostLookup reports whether a connection failed during the lookup of a coordinator. Failures at the coordinator do not count,
+// because franz-go retries those requests itself.
 func hasLostLookup(err error) bool {
 	failed, ok := errors.AsType[*kadm.ShardErrors](err)
 	return ok && slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return e.Broker.NodeID < 0 && kgo.IsRetryableBrokerErr(e.Err) })

@@ -30,8 +30,8 @@ type API struct {
 	// Polls: the broker may wait for records before it answers. A shutdown does not wait for the answer, because the
 	// client asks again.
 	Polls bool
-	// Route reads the first bytes of a request to find out who handles it. It returns false if it needs more bytes.
-	// nil: all requests of the API are handled in the same way.
+	// Route reads the first bytes of a request to find out who handles the request. It returns false if it needs more bytes. If
+	// Route is nil, all requests of the API are handled in the same way.
 	Route func(version int16, body []byte) (Route, bool)
 	// RouteByAll: Route gets the whole request.
 	RouteByAll bool

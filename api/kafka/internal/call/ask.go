@@ -59,7 +59,7 @@ func (k *Call) ExpectParts(n int, respond ResponseFunc) {
 	}
 }
 
-// CompletePart sets one part, and completes the call with the last one.
+// CompletePart stores the reply for part i. If that was the last missing part, it completes the call.
 func (k *Call) CompletePart(i int, resp group.Response, err error) {
 	k.parts[i] = Part{Resp: resp, Err: err}
 	if k.missing.Add(-1) == 0 {

@@ -8,13 +8,13 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 )
 
-// Only handlers may call the functions in this file, because they may ask the broker. A ResponseFunc must not.
+// The functions in this file may send requests to the broker. So only handlers may call them, and a ResponseFunc must not.
 
-// DeniedOf returns the names of the items on which the client lacks a right. If all permissions are cached, it neither
-// allocates nor reads the clock.
+// DeniedOf returns the names of the items on which the client lacks a right. If all permissions are cached, it neither allocates
+// nor reads the clock.
 //
-// If the broker does not decide, the names count as denied, and DeniedOf closes the connection. So the client retries,
-// and never sees this denial.
+// If DeniedOf cannot get the broker's decision, the names count as denied, and DeniedOf closes the connection. So the client
+// never sees this denial, and retries.
 func DeniedOf[T any](k *Call, r access.Right, items []T, name func(*T) string) map[string]bool {
 	c := k.Conn
 	if !c.Authorizes() {
@@ -43,8 +43,8 @@ func (k *Call) May(r access.Right, name string) bool {
 	return !c.Authorizes() || c.IsCached(k.Began, r, name) || !k.Denied(r, name)[name]
 }
 
-// Authorize reports whether the client has a right. If not, it completes the call, and respond gets the denial as the
-// coordinator's error.
+// Authorize reports whether the client has a right. If the client lacks it, Authorize completes the call. The denial is then
+// passed to respond, as if it were an error from the coordinator.
 func (k *Call) Authorize(r access.Right, name string, respond ResponseFunc) bool {
 	if k.May(r, name) {
 		return true

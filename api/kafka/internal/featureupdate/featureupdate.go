@@ -56,7 +56,7 @@ type Handler struct {
 // maxShowWait limits how long the response waits for the brokers to learn about a change.
 const maxShowWait = 3 * time.Second
 
-// Handle returns the response to a request. If it fails, the cluster may have accepted the request or not.
+// Handle returns the response to a request. If it returns an error, it is unknown whether the cluster has accepted the request.
 func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	// End every wait in this function before the client's timeout. A client that times out sends the request again, and never
 	// shows the first answer to its user.

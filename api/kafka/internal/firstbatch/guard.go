@@ -78,8 +78,8 @@ func New(ask Ask) *Guard {
 	return &Guard{ask: ask, seed: maphash.MakeSeed(), recent: map[uint64]first{}}
 }
 
-// Check returns the codes of the batches that must not be forwarded to a broker now. The function awaitEarlier returns when
-// the earlier requests of the connection were answered.
+// Check returns an error code for each batch that must not be forwarded to the broker now. awaitEarlier must block until the
+// earlier requests of the connection have been answered.
 func (g *Guard) Check(ctx context.Context, broker int32, w Write, awaitEarlier func()) Codes {
 	if len(g.doubtful(w)) == 0 {
 		return nil

@@ -1,8 +1,8 @@
-// Package groupconfig caches the settings of single groups. They live at the broker, where kafka-configs puts them.
+// Package groupconfig caches per-group settings. The broker stores these settings, and operators change them with kafka-configs.
 //
-// Heartbeats drive the cache, so idle groups cost the broker nothing. A heartbeat that finds old settings uses them, and
-// queues its group for a refresh. It waits for the broker only if the member joins, if the settings were never read, or if
-// a client has just changed them through kcoord. One goroutine sends all requests, one after the other.
+// Heartbeats drive the cache, so idle groups cost the broker nothing. A heartbeat that finds old settings uses them, and queues
+// its group for a refresh. It waits for the broker only if the member joins, if the settings were never read, or if a client has
+// just changed them through kcoord. One goroutine sends all requests, one after the other.
 package groupconfig
 
 import (
@@ -125,7 +125,8 @@ func (c *Cache) refresh(ctx context.Context, id string, isJoining bool) override
 	return e.own
 }
 
-// Changed must be called after the broker has answered a client that changes the settings of groups.
+// Changed marks the cached settings of groups as expired. Call it after the broker has answered a client's request to change
+// these settings.
 func (c *Cache) Changed(groups []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,7 +21,7 @@ const (
 	// firstWithMaxBytes is the first version with a limit for the whole response. Since this version, the first message
 	// of a response may exceed the limits (KIP-74).
 	firstWithMaxBytes = 3
-	// maxFetchBytes limits the records of one response, apart from a larger first message.
+	// maxFetchBytes limits the size of the records in one response. Only the first message may exceed it.
 	maxFetchBytes = 8 << 20
 	// refetchBytes is the lowest byte limit with which kcoord fetches a partition again. It lets kcoord skip many transaction
 	// markers with few requests.
@@ -103,9 +103,9 @@ func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
 	return f
 }
 
-// fairOrder returns the order in which the partitions fill the response. Clients rotate their partitions only if they
-// have set a limit for the response themselves. kcoord rotates them for the other clients, so that its own limit
-// starves no partition.
+// fairOrder returns the order in which the partitions fill the response. A client rotates the order of its partitions only if it
+// has set its own size limit for the response. For other clients, kcoord rotates the order, so that kcoord's size limit starves
+// no partition.
 func (f *fetch) fairOrder() []*fetchPartition {
 	isClientLimit := f.old.Version >= firstWithMaxBytes && int(f.old.MaxBytes) <= f.maxBytes
 	if isClientLimit || requested(f.partitions) <= int64(f.maxBytes) {

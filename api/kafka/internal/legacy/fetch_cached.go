@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// ProbeVersion is the first version of Fetch with topic ids. A Cache needs a broker that has it.
+	// ProbeVersion is the first version of Fetch with topic ids. A Cache works only if the broker supports this version.
 	ProbeVersion = 13
 	// metadataVersion is the first version of Metadata with topic ids.
 	metadataVersion = 10
@@ -119,8 +119,8 @@ func (f *fetch) addCached(order []*fetchPartition) (left []*fetchPartition, err 
 	return left, nil
 }
 
-// probe returns a Fetch that asks about the cached partitions and gets no records. It claims to have read beyond the end
-// of a leader epoch, so the broker answers with the offset at which this epoch ends (KIP-595).
+// probe returns a Fetch request for the cached partitions that yields no records. The request claims that the client has read
+// beyond the end of a leader epoch, so the broker answers with the offset at which this epoch ends (KIP-595).
 func (f *fetch) probe(partitions []*fetchPartition) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.SessionEpoch = ProbeVersion, -1, -1
@@ -134,8 +134,8 @@ func (f *fetch) probe(partitions []*fetchPartition) *kmsg.FetchRequest {
 	return req
 }
 
-// confirm reports whether the probe's result shows that the client may still read the entry, and that the log still has
-// its batches. Otherwise confirm removes the entry.
+// confirm reports whether a cache entry is still valid according to the probe's result: the client may still read it, and the
+// broker's log still contains its batches. If the entry is not valid, confirm removes it from the cache.
 func (f *fetch) confirm(p *fetchPartition, e *cacheEntry, result *kmsg.FetchResponseTopicPartition) bool {
 	switch {
 	case result == nil:

@@ -27,7 +27,7 @@ const (
 	// reservations. So the limit shrinks as responses pile up, and the responses of all stalled consumers together stay below
 	// totalBytes.
 	sharedBytes = 16 << 20
-	// slowAfter is how long a client may take to read a response while others wait for its memory.
+	// slowAfter is how long a client may take to read a response while other requests wait for the memory of that response.
 	slowAfter = time.Second
 )
 
@@ -56,7 +56,7 @@ type write struct {
 
 func newPool() *pool { return &pool{Weighted: semaphore.NewWeighted(totalBytes)} }
 
-// share returns the limit for the records of the next Fetch response.
+// share returns how many bytes of records the next Fetch response may contain.
 func (p *pool) share() int {
 	return min(max(sharedBytes/int(p.users.Load()+1), freeBytes/2), maxFetchBytes)
 }
@@ -96,7 +96,7 @@ type reservation struct {
 	wanted int // minimum reservation for the retry after errOutgrown
 }
 
-// resize changes the reservation to n bytes. It waits for them only if nothing is reserved yet.
+// resize changes the reservation to n bytes. If they are not available, it waits, but only if the reservation is still empty.
 func (r *reservation) resize(ctx context.Context, n int) error {
 	if r.tryResize(n) {
 		return nil
@@ -127,7 +127,7 @@ func (r *reservation) tryResize(n int) bool {
 	return true
 }
 
-// whileWriting runs send. If that is slow and others wait for the reserved memory, abort is called.
+// whileWriting runs send. The pool calls abort if send is slow while other requests wait for the reserved memory.
 func (r *reservation) whileWriting(send, abort func()) {
 	if p := r.total; r.bytes > 0 && abort != nil {
 		p.mu.Lock()

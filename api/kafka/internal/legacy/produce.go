@@ -149,7 +149,7 @@ func (t *translation) batchOf(tp topicPartition, set []byte, acks int16) (batch 
 	return batch, 0
 }
 
-// inOrderOf removes all results, and returns them in the order of a request. Each topic appears once.
+// inOrderOf moves the results out of r, and returns them in the order of the partitions in req. Each topic appears once.
 func (r produceResults) inOrderOf(req *kmsg.ProduceRequest) (topics []kmsg.ProduceResponseTopic) {
 	index := map[string]int{}
 	for _, topic := range req.Topics {

@@ -14,7 +14,7 @@ import (
 
 // Broker is a client's connection to its broker.
 type Broker interface {
-	// Ask sends a request and returns the response. Before it reads the response, it calls admit with its size. If
+	// Ask sends a request and returns the response. Before it reads the response, it passes the response's size to admit. If
 	// admit fails, Ask skips the response and returns that error.
 	Ask(req kmsg.Request, admit func(size int) error) (kmsg.Response, error)
 	// Tell sends a request that has no response.
@@ -60,8 +60,9 @@ type translation struct {
 	caches      *caches
 }
 
-// Translate answers an old request with the help of the broker. It calls send with the response, unless the request has
-// none. The response's memory stays reserved until send returns. After an error, close the client's connection.
+// Translate answers a request in an old version with the help of the broker. It calls send with the response, unless the request
+// expects no response. The response's memory stays reserved until send returns. After an error, the caller must close the
+// client's connection.
 func (tr *Translator) Translate(ctx context.Context, r Request, send func(kmsg.Response)) error {
 	t := translation{Request: r, ctx: ctx, memory: reservation{total: tr.memory}, conversions: tr.conversions, caches: &tr.caches}
 	if r.Key() == kmsg.Fetch.Int16() {
@@ -96,7 +97,8 @@ func (t *translation) run() (kmsg.Response, error) {
 	}
 }
 
-// decodedFactor estimates how many bytes of memory each byte of a response without records takes after decoding.
+// decodedFactor estimates the memory that a decoded response takes, as a multiple of its encoded size. It applies to responses
+// without records.
 const decodedFactor = 8
 
 // ask sends a request in the oldest version that Kafka 4 serves. It replaces the translation's memory reservation with one that
@@ -109,7 +111,8 @@ func (t *translation) ask(req kmsg.Request) (kmsg.Response, error) {
 	})
 }
 
-// describeConfigs translates version 0, which has a flag for default values instead of their source (KIP-226).
+// describeConfigs translates version 0 of DescribeConfigs. That version only says whether a value is the default, while later
+// versions name the value's source (KIP-226).
 func (t *translation) describeConfigs(req *kmsg.DescribeConfigsRequest) (kmsg.Response, error) {
 	resp, err := t.ask(req)
 	if err != nil {

@@ -26,8 +26,8 @@ func mergeFailures[T, P any](
 	failures []failure, response []T, newTopic func(*failure) T, newPartition func(*failure) P, access func(*T) (topicName, *[]P),
 ) []T {
 	topics, index := make([]T, 0, len(response)+1), make(map[topicName]int, len(response)+1)
-	// The function add adds a topic and returns its partitions. If the response already has a topic with this name, it
-	// returns the partitions of the existing topic instead.
+	// add appends a topic to the response and returns its partitions. If the response already has a topic with this name, add
+	// returns the partitions of that topic instead.
 	add := func(t T) (partitions *[]P, exists bool) {
 		n := len(topics)
 		topics = append(topics, t)

@@ -15,7 +15,7 @@ type offsetCall struct {
 	usesFetch bool
 }
 
-// withMemory returns a call with its memory. The memory is allocated once, and stays with the call for later requests.
+// withMemory returns the offsetCall that belongs to c. It is allocated on first use, and reused for c's later requests.
 func withMemory(c *call.Call) *offsetCall {
 	if c.Offsets == nil {
 		c.Offsets = &offsetCall{Call: c}

@@ -99,9 +99,9 @@ func (k *offsetCall) removeRefusedTopics() {
 	m.request.Topics = m.request.Topics[:kept]
 }
 
-// lookUpTopics asks the broker for topics and partitions that the local view does not contain, because they may be new.
-// If the broker does not answer, lookUpTopics returns the error code for those that are still unknown. After this error
-// code, clients repeat their request.
+// lookUpTopics asks the broker for topics and partitions that the local view does not contain, because they may be new. If the
+// broker does not answer, lookUpTopics returns an error code that makes clients retry. The code applies to the topics and
+// partitions that are still unknown.
 func (k *offsetCall) lookUpTopics() int16 {
 	if k.Conn.IsFollower() {
 		return kerr.NotCoordinator.Code
@@ -136,8 +136,8 @@ func (k *offsetCall) lookUpTopics() int16 {
 	return call.Code(err)
 }
 
-// removeUnknownPartitions returns those partitions of a request that the topic has, and records errors for the others.
-// Their error code is lookupCode, unless that is 0.
+// removeUnknownPartitions returns the requested partitions that exist in the topic, and records an error for each of the others.
+// If lookupCode is not 0, it is the code of these errors.
 func (k *offsetCall) removeUnknownPartitions(t *kmsg.OffsetCommitRequestTopic, known *upstream.Topic, lookupCode int16) []kmsg.OffsetCommitRequestTopicPartition {
 	if hasAllPartitions(known, t.Partitions) {
 		return t.Partitions
@@ -222,8 +222,8 @@ func (k *offsetCall) commitErrorResponse(code int16) *kmsg.OffsetCommitResponse 
 	return out
 }
 
-// requestedTopicID returns the id that the request has for a topic of the response. The topic has index i in the
-// response. Usually the request has the topic at the same index.
+// requestedTopicID finds a topic by name in the request, and returns its id. i is the topic's index in the response, which is
+// usually also its index in the request.
 func (k *offsetCall) requestedTopicID(i int, name string) [16]byte {
 	topics := k.commit.request.Topics
 	if i < len(topics) && topics[i].Topic == name {

@@ -43,7 +43,8 @@ func (m *commitMemory) grow(bytes int) {
 	}
 }
 
-// reset prepares the memory for the next request. Large memory goes back to the pool.
+// reset prepares m for the next request. If its arrays are large, it returns them to the pool, or drops them if they are too
+// large to reuse.
 func (m *commitMemory) reset() {
 	most := max(cap(m.partitions), cap(m.request.Topics), cap(m.failures), cap(m.metadata)/minPartitionSize)
 	if most > largestReused {

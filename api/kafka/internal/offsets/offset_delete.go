@@ -89,7 +89,7 @@ func removeRefusedDeletions(k *call.Call, req *kmsg.OffsetDeleteRequest) (failur
 	return failures
 }
 
-// addDeleteFailures adds to the response the partitions that were refused without asking the group.
+// addDeleteFailures adds the refused partitions to the response. They were refused before the request reached the group.
 func addDeleteFailures(out *kmsg.OffsetDeleteResponse, failures []failure) {
 	out.Topics = mergeFailures(failures, out.Topics,
 		func(f *failure) kmsg.OffsetDeleteResponseTopic { return kmsg.OffsetDeleteResponseTopic{Topic: f.topic} },

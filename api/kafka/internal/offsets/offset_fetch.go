@@ -102,7 +102,8 @@ func (k *offsetCall) askForOffsets() {
 	}
 }
 
-// removeRefusedFetchTopics removes unknown ids and denied topics from the group with index i, and records their errors.
+// removeRefusedFetchTopics removes two kinds of topics from group i of the request: those with an unknown topic id, and those
+// that the client may not describe. It records their errors.
 func (k *offsetCall) removeRefusedFetchTopics(i int) {
 	f, g := &k.fetch, &k.fetch.groups[i]
 	denied := call.DeniedOf(k.Call, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) string { return t.Topic })

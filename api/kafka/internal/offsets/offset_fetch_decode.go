@@ -10,7 +10,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// fetchMemory holds a decoded OffsetFetch request and its response. A call uses it again for its next request.
+// fetchMemory holds a decoded OffsetFetch request and its response. It belongs to a call.Call, and is reused for that Call's next
+// request.
 type fetchMemory struct {
 	groups        []kmsg.OffsetFetchRequestGroup
 	topics        []kmsg.OffsetFetchRequestGroupTopic // the topics of all groups
@@ -114,8 +115,8 @@ func (k *offsetCall) decodeFetchTopic(d *wire.Decoder) (t kmsg.OffsetFetchReques
 		copy(t.TopicID[:], d.Next(16))
 	} else if name := d.RequiredString(); !d.Malformed {
 		if known := k.Server.Topics.Find(name); known != nil {
-			// With the id, the group ignores offsets of a deleted topic of the same name. Kafka needs no id here,
-			// because its coordinator notices every deletion. But kcoord may have been down when the topic was deleted.
+			// Add the topic id, so that the group can ignore the offsets of a deleted topic with the same name. Kafka needs no id
+			// here, because its coordinator notices every deletion. But kcoord may have been down when the topic was deleted.
 			t.Topic, t.TopicID = known.Name, known.ID
 		} else {
 			t.Topic = string(name)

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 )
 
-// resolveTopicIDs adds the names of topics to a request that has their ids. Unknown topics keep an empty name. If
-// the broker cannot be asked for an id, the group gets a retriable error.
+// resolveTopicIDs fills in the topic names of a request that contains topic ids. Unknown topics keep an empty name. If the broker
+// cannot be asked about an id, each group that requests this id is answered with a retriable error.
 func (k *offsetCall) resolveTopicIDs() {
 	f := &k.fetch
 	lookup := k.Server.LookupTopics()
@@ -67,8 +67,8 @@ func (k *offsetCall) addTopicIDs(g *kmsg.OffsetFetchResponseGroup) {
 	g.Topics = topics
 }
 
-// responseTopicID returns the id of a topic in a group's reply. The reply contains the ids that the request contained.
-// If the request asked for all offsets, it contained no ids, so the id comes from the local view of topics.
+// responseTopicID returns the id of a topic in a group's reply. Normally the reply repeats the id from the request. A request for
+// all offsets contains no ids, so in that case the id comes from the local view of topics.
 func responseTopicID(view *upstream.Topics, t *kmsg.OffsetFetchResponseGroupTopic) [16]byte {
 	if t.TopicID != ([16]byte{}) {
 		return t.TopicID

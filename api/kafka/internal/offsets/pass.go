@@ -70,7 +70,8 @@ func (k *offsetCall) passCommit() bool {
 	return isPassed
 }
 
-// nameCommitTopics replaces ids by names for a broker that knows only names. It records errors for unknown ids.
+// nameCommitTopics replaces the topic ids in a commit with topic names, for a broker that does not support ids. It records an
+// error for each unknown id.
 func (k *offsetCall) nameCommitTopics() error {
 	req, lookup := &k.commit.request, k.Server.LookupTopics()
 	for _, t := range req.Topics {

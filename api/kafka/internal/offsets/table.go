@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 )
 
-// APIs contains this package's lines of the dispatch table.
+// APIs contains this package's entries in the dispatch table.
 var APIs = []call.API{
 	{Key: kmsg.OffsetCommit, Current: 2, Max: 10, Handle: offsetCommit, Pipelined: true, SurvivesTake: true},
 	{Key: kmsg.OffsetFetch, Current: 1, Max: 10, Handle: offsetFetch, Pipelined: true, SurvivesTake: true}, // a client's own connection awaits the response

@@ -135,7 +135,7 @@ func removeRefusedTxnTopics(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (fai
 		if denied[t.Topic] && (known != nil || k.Version < 6) { // an unknown id has no name to authorize
 			known, missing = nil, kerr.TopicAuthorizationFailed.Code
 		}
-		// As in Kafka, the response contains unknown topics even without partitions.
+		// As in Kafka, the response contains an unknown topic even if the request lists no partitions for it.
 		if known == nil && len(t.Partitions) == 0 {
 			failures = append(failures, failure{topic: t.Topic, id: t.TopicID, empty: true})
 		}

@@ -36,7 +36,7 @@ const (
 	// maxCharge limits how much of one time slice counts against an expression's time limit. Otherwise a pause of the process
 	// could make the expression count as too slow.
 	maxCharge = 500 * time.Millisecond
-	// maxNames limits the matches that all jobs hold together.
+	// maxNames limits the total number of matching topic names that all jobs keep in memory.
 	maxNames = 4 << 20
 	// rightsBatch is the number of topics in one check of the member's rights. The member's requests wait during each check.
 	rightsBatch = 500
@@ -105,7 +105,7 @@ func compile(pattern string) func(name string) bool {
 	return func(name string) bool { return err == nil && regex.Match(name) }
 }
 
-// Start starts a job, unless its group has one or there are too many. It does not wait.
+// Start starts a job, unless the group already has a job or there are too many jobs. It does not wait for the result.
 func (r *Resolver) Start(j Job) { r.start(&r.quick, key{group: j.Group}, j) }
 
 func (r *Resolver) start(q *queue, k key, j Job) {
@@ -150,7 +150,8 @@ func (r *Resolver) resolve(q *queue, j Job) (result group.ResolveRegex, err erro
 	return result, err
 }
 
-// matchAll fills the result of a job. It adds the number of the matches to held and to Resolver.names, even if it fails.
+// matchAll fills the result of a job. It adds the number of matching names to the counters *held and Resolver.names, even if it
+// fails.
 func (r *Resolver) matchAll(q *queue, j Job, result *group.ResolveRegex, held *int) error {
 	q.running <- struct{}{}
 	defer func() { <-q.running }()

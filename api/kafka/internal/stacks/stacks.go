@@ -14,7 +14,8 @@ import (
 
 const (
 	maxIdle = 256
-	// freeInterval is how often the unused stacks are freed. Each counts as a goroutine, so they would look like a leak.
+	// freeInterval is how often the unused stacks are freed. Each stack counts as a goroutine, so unused stacks would look like a
+	// goroutine leak.
 	freeInterval = time.Second
 )
 

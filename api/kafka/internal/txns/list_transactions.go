@@ -52,7 +52,8 @@ func listTransactions(k *call.Call, req *kmsg.ListTransactionsRequest) error {
 
 type listedTxn = kmsg.ListTransactionsResponseTransactionState
 
-// listAtBroker returns the broker's transactional ids. It applies the filters that an older broker does not know.
+// listAtBroker returns the broker's transactional ids. If the broker is too old to support a filter, listAtBroker applies that
+// filter itself.
 func listAtBroker(k *call.Call, req *kmsg.ListTransactionsRequest, list txn.List) ([]listedTxn, int16, error) {
 	resp, err := k.Forward(req)
 	if errors.Is(err, kerr.UnsupportedVersion) { // such a broker shows its ids to no client

@@ -14,8 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// passThrough is like Call.PassThrough for a producer's request. The argument local is the request as kcoord's shard
-// would get it. The function respond builds the response unless the broker has sent one.
+// passThrough is like Call.PassThrough for a producer's request. local is the same request as req, in the form that kcoord's
+// shard takes. respond builds the response if the broker has not sent one.
 func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call.ResponseFunc) bool {
 	pass := txn.PassOf(local)
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) { return k.Forward(req) })

@@ -32,11 +32,11 @@ func routeWriteTxnMarkers(version int16, body []byte) (call.Route, bool) {
 	return call.ToBroker, true
 }
 
-// BrokerSenderSuffix ends the client id with which a broker's coordinator sends markers.
+// BrokerSenderSuffix is the suffix of the client id that a broker's coordinator uses when it sends markers.
 const BrokerSenderSuffix = "-txn-marker-sender"
 
-// writeTxnMarkers handles WriteTxnMarkers requests for __consumer_offsets. kcoord writes the markers to its groups. It
-// also forwards the request, because the broker's own groups are in a topic of this name.
+// writeTxnMarkers handles WriteTxnMarkers requests for __consumer_offsets. kcoord writes the markers to its groups. It also
+// forwards the request, because the broker stores its own groups in the real __consumer_offsets.
 func writeTxnMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest) error {
 	if strings.HasSuffix(k.Conn.TxnClient().ID, BrokerSenderSuffix) { // kcoord's groups have no offsets of the broker's transactions
 		resp, err := k.Forward(req)
@@ -194,9 +194,8 @@ func (a *markersResponse) topic(producer int64, topic string) *kmsg.WriteTxnMark
 	return &m.Topics[j]
 }
 
-// markerErrorCode returns the code from a group's shard. If the shard is not available, the code is that of a partition
-// without a leader. After this code, Kafka's coordinator sends the marker again. After a code such as
-// COORDINATOR_NOT_AVAILABLE, it would give up.
+// markerErrorCode returns the code from a group's shard. If the shard is not available, it returns NOT_LEADER_OR_FOLLOWER, which
+// makes Kafka's coordinator send the marker again. A code such as COORDINATOR_NOT_AVAILABLE would make the coordinator give up.
 func markerErrorCode(p call.Part) int16 {
 	m, ok := p.Resp.(group.Marked)
 	if ok && p.Err == nil {

@@ -15,7 +15,7 @@ const (
 	MaxLeaderlessTime = 3 * time.Second
 )
 
-// refusals tracks the errors that a connection has got in the node's current role.
+// refusals tracks the error responses that this node has sent on a connection since the node's role last changed.
 type refusals struct {
 	hasRedirect, hasRefusal atomic.Bool // since the latest decision
 

@@ -58,7 +58,7 @@ func (c Cluster) hasDepartureSince(earlier Cluster) bool {
 	})
 }
 
-// changes tracks the cluster's latest change. The server's start counts as one.
+// changes tracks when the cluster last changed. The start of the server also counts as a change.
 type changes struct {
 	mu         sync.Mutex
 	cluster    Cluster
@@ -111,7 +111,7 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	return Round{now: now, wakesProducers: now.Sub(ch.changedAt) <= wakePeriod, wakesUnused: isDepartureDue || cluster.LacksLeader}
 }
 
-// followsDeparture reports whether a client may still use the address of a node that has left.
+// followsDeparture reports whether a node has left so recently that a client may still use its address.
 func (ch *changes) followsDeparture(now time.Time) bool {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()

@@ -40,7 +40,7 @@ func (b *backupInput) name() string {
 	return table.Plain(b.File)
 }
 
-// size returns 0 for a stream, which can be read only once.
+// size returns the size of the backup file in bytes. It returns 0 if the input is a stream, which can be read only once.
 func (b *backupInput) size() int64 {
 	if info, err := os.Stat(b.File); b.File != "-" && err == nil && info.Mode().IsRegular() {
 		return info.Size()

@@ -83,7 +83,7 @@ func afterStart(c backup.Contents) string {
 	return cli.AfterStart
 }
 
-// restoredNode returns the id of the new quorum's first node, or -1 if the settings are those of a single kcoord.
+// restoredNode returns the id of the new quorum's first node, or -1 if the settings describe a kcoord without a quorum.
 func restoredNode(c config.Config) (int32, error) {
 	switch q := c.Quorum; {
 	case q.NodeID >= 0 || q.Listen == "":

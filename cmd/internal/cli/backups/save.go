@@ -52,7 +52,7 @@ func (s *saveCommand) Run(ctx context.Context) (err error) {
 	return cli.PrintResult(report, s.Output, d.Description, "Saved a backup to "+name+".\n"+backupText(d))
 }
 
-// checkReplaceable refuses to replace a file whose content would be lost.
+// checkReplaceable fails if the target file exists, and may contain data that the new backup lacks. --overwrite skips this check.
 func (s *saveCommand) checkReplaceable(ctx context.Context, saved *backup.Description) error {
 	if info, err := os.Stat(s.File); s.Overwrite || errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return nil

@@ -75,11 +75,11 @@ func NameExceptions(all []Exception) string {
 	return firstNames(names)
 }
 
-// randomName returns a name that only an ACL on all names matches.
+// randomName returns a random resource name, so that only a wildcard ACL matches it.
 func randomName() string { return rand.Text() + "-kcoord-check" }
 
-// Cover finds out where a connection has a right. The ACLs only supply the names to test, and the broker decides. So
-// Cover also works with super users and custom authorizers.
+// Cover finds out on which resources a connection has a right. It takes from the ACLs only the names to test, and lets the broker
+// decide for each name. So Cover also works with super users and custom authorizers.
 func Cover(b access.Broker, s Scope) (Coverage, error) {
 	c, err := s.cover(b)
 	if c.HidesACLs {
@@ -88,7 +88,7 @@ func Cover(b access.Broker, s Scope) (Coverage, error) {
 	return c, err
 }
 
-// cover is like Cover, but leaves IsOpen false if the ACLs are hidden.
+// cover is like Cover, but leaves Coverage.IsOpen false if the principal may not read the ACLs.
 func (s Scope) cover(b access.Broker) (c Coverage, err error) {
 	if c.HasDefault, err = access.Allowed(b, s.right, randomName()); err != nil || !c.HasDefault {
 		return c, err

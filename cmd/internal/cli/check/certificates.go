@@ -93,8 +93,8 @@ func (c *checker) clientCertificates(ctx context.Context, l config.Listener, add
 	}
 }
 
-// issueSample issues a certificate like the account's own, because the broker's mapping rules may refuse other
-// subjects. The argument own may be nil.
+// issueSample issues a certificate that resembles own, the certificate of kcoord's account. The broker's mapping rules may refuse
+// other subjects. The argument own may be nil.
 func issueSample(u config.Upstream, own *x509.Certificate) (*tls.Certificate, error) {
 	issuer, err := ssl.OpenIssuer(u.Issuer, u.IssuedValidity)
 	if err != nil {

@@ -38,8 +38,8 @@ type Finding struct {
 	Level   Level  `yaml:"level"`
 	Text    string `yaml:"text"`
 	Command string `yaml:"command"` // the shell commands that fix the problem, one on each line, or empty
-	// Settings has lines for settings files that fix the problem, or is empty. A comment names each file, and each line
-	// ends with a newline.
+	// Settings contains the lines of configuration that fix the problem, or is empty. A comment among the lines names each file
+	// that they belong in. Each line ends with a newline.
 	Settings string `yaml:"settings"`
 }
 

@@ -47,7 +47,8 @@ func whyNotCompared(err error) string {
 	return "The broker did not list the offsets of " + offsetsTopic + ": " + ShortError(err) + "."
 }
 
-// compareClocks looks for a record from the future, and then for a new record with an old time.
+// compareClocks first looks for a record with a timestamp in the future, which shows that a broker's clock is ahead. Then it
+// waits for a new record. If that record has an old timestamp, a broker's clock is behind.
 func (c *checker) compareClocks(ctx context.Context) (ahead time.Duration, isBehind bool, _ error) {
 	began := time.Now()
 	before, err := listed(c.admin.ListEndOffsets(ctx, offsetsTopic))

@@ -69,7 +69,7 @@ func (c *checker) markersThroughSidecars(ctx context.Context) {
 	}
 }
 
-// sidecarsRun reports whether the sidecars of all brokers that may be coordinator brokers can serve.
+// sidecarsRun reports whether every broker that may be a coordinator broker has a sidecar that can serve requests.
 func (c *checker) sidecarsRun(s *survey) bool {
 	if !s.own.answer.isKcoord() {
 		c.add(Warn, "This sidecar does not respond at the addresses that broker %d advertises, so clients and brokers cannot reach that broker. Start it with kcoord serve.", s.own.id)

@@ -13,7 +13,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
-// hostACLs names each ACL for a host, and says what changes behind kcoord. The broker sees all clients at kcoord's address.
+// hostACLs lists each ACL that names a host, and says how its effect changes behind kcoord. The effect changes because the broker
+// sees kcoord's address for all clients.
 func (c *checker) hostACLs(context.Context) {
 	set, err := hostacl.Read(c.conn, c.conn.Versions)
 	switch {

@@ -132,7 +132,8 @@ func (b *broker) advertising(name, address string) string {
 	return fmt.Sprintf("# server.properties of broker %d\nadvertised.listeners=%s\n", b.id, strings.Join(entries, ","))
 }
 
-// interBrokerSecurity checks that the other brokers can log in through a listener of this sidecar, under their own names.
+// interBrokerSecurity checks that the other brokers can log in through a listener of this sidecar, and keep their own identities
+// when they do.
 func (c *checker) interBrokerSecurity(s *survey, l config.Listener, name string) {
 	peer := s.own // the data brokers' settings count, because they open the connections
 	if data := s.brokers.where(isDataBroker).where(hasSettings); data != nil {
@@ -175,7 +176,8 @@ func (b *broker) protocolOf(name string) config.Protocol {
 	return config.Protocol(name)
 }
 
-// withHost completes an address such as ":9092", for which a broker advertises its host name.
+// withHost adds the broker's host name to an address that has no host, such as ":9092". The broker does the same when it
+// advertises such an address.
 func (b *broker) withHost(address string) string {
 	if port, ok := strings.CutPrefix(address, ":"); ok {
 		return net.JoinHostPort(b.host, port)

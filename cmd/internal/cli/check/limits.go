@@ -168,7 +168,7 @@ func quotaOf(quotas kadm.DescribedClientQuotas, entity, key string) (float64, bo
 	return 0, false
 }
 
-// addQuotaCommand adds the command that sets a quota to the latest finding.
+// addQuotaCommand attaches a command to the latest finding. The command sets a quota.
 func (c *checker) addQuotaCommand(key string, value int, entity ...string) {
 	c.found[len(c.found)-1].Command = shell.Command("kafka-configs.sh --bootstrap-server %s --command-config admin.properties --alter --add-config %s %s",
 		c.toolsAddress(), key+"="+strconv.Itoa(value), entity)

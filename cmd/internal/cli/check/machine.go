@@ -35,7 +35,8 @@ func (c *checker) folder() {
 	}
 }
 
-// writableFolder returns the sorted times of some syncs, or nil if the data folder is not writable.
+// writableFolder checks that the data folder is writable, and returns the sorted durations of a few test syncs. It returns nil if
+// the folder is not writable.
 func (c *checker) writableFolder() []time.Duration {
 	at, made := existingParent(c.config.Data)
 	syncs, err := syncTimes(at)

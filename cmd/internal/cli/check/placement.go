@@ -83,7 +83,7 @@ func (c *checker) replicas(ctx context.Context, s *survey, t internalTopic) bool
 	return c.minISR(ctx, t.name, factor)
 }
 
-// minISR checks a topic's min.insync.replicas, and reports whether it needs PlaceTopics.
+// minISR checks a topic's min.insync.replicas. It reports whether the operator must run the command PlaceTopics.
 func (c *checker) minISR(ctx context.Context, topic string, factor int) bool {
 	has, err := placement.ReadMinISR(ctx, c.client, topic)
 	needed := placement.MinISR(has, factor)

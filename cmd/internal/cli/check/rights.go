@@ -157,7 +157,8 @@ func (c *checker) mayWriteMarkers() (bool, error) {
 	if allowed, err := access.Allowed(c.conn, access.ClusterAction, access.Cluster); allowed || err != nil {
 		return allowed, err
 	}
-	// Newer brokers also accept Alter. This request is the last resort, because the broker logs a denial as an error.
+	// Newer brokers also accept markers from an account with the right Alter. A test request is the last resort, because the
+	// broker logs its denial as an error.
 	resp, err := c.conn.Ask(&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "kcoord-check", Partitions: []int32{math.MaxInt32}}},
 	}}})
@@ -187,8 +188,8 @@ var openedToAll = map[string]string{
 	"DescribeConfigs": "read the brokers' settings, or those of topics or groups",
 }
 
-// addGrant extends the latest finding with the command that grants a missing right. The argument resource has the flags
-// that select the resource.
+// addGrant extends the latest finding with the command that grants a missing right. The argument resource contains the flags of
+// kafka-acls.sh that select the resource.
 func (c *checker) addGrant(operation, resource string) {
 	f := &c.found[len(c.found)-1]
 	c.hasAuthorizer = true

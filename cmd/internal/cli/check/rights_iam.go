@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// iamActions has the actions of an IAM policy that replace an ACL. Unlike in Kafka, no action includes Describe.
+// iamActions maps each ACL to the equivalent actions of an IAM policy. Unlike Kafka's operations, an IAM action never implies
+// Describe.
 var iamActions = []struct {
 	operation, flag string // as for kafka-acls.sh
 	actions         []string

@@ -86,7 +86,7 @@ func (c *checker) toolsAddress() string {
 	return c.conn.Addr
 }
 
-// unservedListeners warns of the broker's listeners for clients that this sidecar lacks.
+// unservedListeners warns if the broker has client listeners that this sidecar does not serve.
 func (c *checker) unservedListeners(own *broker) {
 	var addresses []string
 	for _, l := range c.config.Listeners {

@@ -72,7 +72,8 @@ func (site *Site) Address() string {
 	return site.c.conn.Addr
 }
 
-// UseAccount gives Client another identity than kcoord's account. It bootstraps from the address of conn.
+// UseAccount makes Client log in with the given account instead of kcoord's account. The new client bootstraps from the address
+// of conn.
 func (site *Site) UseAccount(conn *upstream.Conn, a upstream.Account) error {
 	if clusterOf(conn) != clusterOf(site.c.conn) {
 		return fmt.Errorf("%s belongs to another cluster than the sidecar: correct --bootstrap-server", conn.Addr)

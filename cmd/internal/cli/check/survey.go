@@ -221,8 +221,8 @@ func (c *checker) readInternalTopic(name string) internalTopic {
 	return t
 }
 
-// metadata describes some topics, or all for nil. Version 4 is the first that can do so without creating them, and
-// version 6 the first with LISTENER_NOT_FOUND.
+// metadata requests the Metadata of some topics, or of all topics if topics is nil. Version 4 is the first that need not
+// auto-create the topics, and version 6 is the first with LISTENER_NOT_FOUND.
 func (c *checker) metadata(topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
 	version := min(max(cluster.MaxVersion(c.conn.Versions, kmsg.Metadata), 4), 6)
 	resp, err := c.conn.Ask(&kmsg.MetadataRequest{Version: version, Topics: topics})

@@ -74,7 +74,8 @@ func (c *checker) allBrokers(ctx context.Context) {
 	}
 }
 
-// advertisedKcoord returns a broker's address on which a kcoord answers, or "".
+// advertisedKcoord tries the addresses that the brokers advertise. It returns one at which kcoord answers, or "" if there is
+// none.
 func (c *checker) advertisedKcoord(ctx context.Context) string {
 	found := make([]string, len(c.conn.Metadata.Brokers))
 	var probes sync.WaitGroup
@@ -89,7 +90,8 @@ func (c *checker) advertisedKcoord(ctx context.Context) string {
 	return cmp.Or(found...)
 }
 
-// fetchOffsetsTopic returns nil if the broker would serve __consumer_offsets. It fetches no records.
+// fetchOffsetsTopic tests whether the broker allows a Fetch from __consumer_offsets, and returns nil if so. It fetches no
+// records.
 func (c *checker) fetchOffsetsTopic() error {
 	resp, err := c.conn.Ask(&kmsg.FetchRequest{Version: 6, ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{
 		{Topic: offsetsTopic, Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: math.MaxInt64}}},

@@ -30,8 +30,8 @@ type client struct {
 
 func newClient(id string, addresses ...string) *client { return &client{id: id, addresses: addresses} }
 
-// ask sends a request, and returns the response with the error of its error code. After a lost connection or a
-// retriable error, it tries the client's next address.
+// ask sends a request and returns the response. If the response has an error code, ask also returns it as an error. After a lost
+// connection or a retriable error, it tries the client's next address.
 func ask[R kmsg.Response](ctx context.Context, c *client, req kmsg.Request, errorCode func(R) int16) (resp R, err error) {
 	var refusal error
 	err = until(ctx, func() error {

@@ -37,8 +37,8 @@ type step struct {
 	run   func(context.Context) error
 }
 
-// Run runs the named part with a kcoord executable, or all parts if the name is empty. It returns an error if a check
-// fails. It ends its processes and removes their folders before it returns.
+// Run runs the named part of the demo, or all parts if name is empty. The argument kcoord is the executable to use. Run returns
+// an error if a check fails. It ends its processes and removes their folders before it returns.
 func Run(ctx context.Context, kcoord, name string, out io.Writer) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)

@@ -14,7 +14,7 @@ type member struct {
 	generation int32
 }
 
-// noMember is sent by tools, and by producers from before KIP-447.
+// noMember is the empty member identity that tools send, as do producers from before KIP-447.
 var noMember = member{generation: -1}
 
 // join joins the group as its only member, and takes the partition. The id is empty for a new member.

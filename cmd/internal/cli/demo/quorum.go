@@ -192,7 +192,8 @@ func (p *quorumPart) removeVoter(ctx context.Context, n *node) error {
 
 type voterCall func(context.Context, *adminpb.VoterRequest, ...grpc.CallOption) (*adminpb.VoterResponse, error)
 
-// changeVoter repeats a call until the leader shows its result. A call that has failed may still take effect.
+// changeVoter retries a call that adds or removes a voter, until the leader's list of voters shows the change. Even a call that
+// has failed may still take effect.
 func (p *quorumPart) changeVoter(ctx context.Context, n *node, call voterCall, shallVote bool) error {
 	return until(ctx, func() error {
 		q, err := p.describe(ctx)

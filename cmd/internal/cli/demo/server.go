@@ -101,7 +101,8 @@ func environment() []string {
 	})
 }
 
-// startBroker starts a broker with the topic in the demo's own process, and returns its address. Its node id is 0.
+// startBroker starts a broker inside the demo's own process, and returns its address. The broker has the node id 0, and the
+// demo's topic already exists on it.
 func (d *demo) startBroker() (string, error) {
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic), kfake.GroupMaxSessionTimeout(timeoutMillis*time.Millisecond))
 	if err != nil {

@@ -63,7 +63,7 @@ func (s *server) findRecord(ctx context.Context, req *adminpb.ListRecordsRequest
 	}
 }
 
-// withGroupLog opens the log of the group's shard in pebble while it calls a function.
+// withGroupLog opens the pebble log of the group's shard, passes it to the function use, and closes it again.
 //
 // REQUIRES: kcoord is not running.
 func (d *dev) withGroupLog(use func(storage.Log) error) error {

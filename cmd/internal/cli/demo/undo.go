@@ -143,7 +143,7 @@ func (p *undoPart) undo(ctx context.Context, s *server, c *client) error {
 	return c.expectOffset(ctx, orders)
 }
 
-// commitAllOrders fills the topic, and commits its end as a member of the group.
+// commitAllOrders writes the orders to the topic. Then it commits the topic's end offset as a member of the group.
 func commitAllOrders(ctx context.Context, address string) error {
 	writer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.WithContext(ctx))
 	if err != nil {

@@ -117,8 +117,8 @@ func formatSeconds(ms int64) string {
 	return (time.Duration(max(ms, 0)) * time.Millisecond).Round(time.Second).String()
 }
 
-// consumerTable returns a table with a row for each member of a consumer group and each topic that it has or will get.
-// The columns for targets and protocols appear only during a rebalance or a migration, unless wide is set.
+// consumerTable returns a table of a consumer group's members. A member has one row for each topic in its current or its target
+// assignment. Unless wide is set, the column TARGET appears only during a rebalance, and PROTOCOL only during a migration.
 func consumerTable(g *adminpb.DescribedGroup, wide bool) *table.Table {
 	columns := []struct {
 		header string

@@ -64,7 +64,7 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return d.delete(ctx, a)
 }
 
-// selectGroups sets Groups to the groups of both owners that match a pattern.
+// selectGroups sets Groups to the groups that match a pattern, whether kcoord or the broker owns them.
 func (d *deleteCommand) selectGroups(ctx context.Context, api cli.API) error {
 	resp, err := api.ListMatching(ctx, &adminpb.ListGroupsRequest{Broker: true}, d.Pattern)
 	if err != nil {

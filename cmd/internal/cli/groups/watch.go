@@ -83,7 +83,8 @@ func (s *watchStream) receive(ctx context.Context) (g *adminpb.DescribedGroup, e
 	}
 }
 
-// isSameState compares two descriptions without their rebalances, which a new leader reads from the history.
+// isSameState reports whether two descriptions of a group are equal apart from the field Rebalance. It ignores that field,
+// because a new leader reads it from the history.
 func isSameState(a, b *adminpb.DescribedGroup) bool {
 	if b == nil {
 		return false
@@ -143,7 +144,8 @@ type groupChanges struct {
 	// reported is the time at which the last reported member began to hold up the rebalance, in milliseconds since 1970.
 	reported int64
 
-	// recall returns the latest rebalances in the history since a time. It is nil if they are not needed.
+	// recall reads the latest rebalances since the given time from the history. The field is nil if past rebalances are not
+	// needed.
 	recall func(since int64, limit int32) []*adminpb.GroupEvent
 	past   int32 // the number of rebalances to print before the first description
 }
@@ -229,7 +231,7 @@ func isSameRebalance(a, b *adminpb.DescribedGroup) bool {
 // maxChanges limits how many members are listed after a rebalance.
 const maxChanges = 20
 
-// formatMemberChanges returns a line for each member that has left, has joined, or has other partitions than before.
+// formatMemberChanges returns a line for each member that has left or joined, or whose assignment has changed.
 func formatMemberChanges(before, now *adminpb.DescribedGroup) string {
 	was, is := map[string]string{}, map[string]string{}
 	for _, m := range before.GetMembers() {

@@ -15,7 +15,8 @@ const (
 	// A batch that is larger than trustedSize is loaded only after its checksum has been verified. Once a segment has shown
 	// damage, that limit drops to smallSize.
 	trustedSize, smallSize = 16 << 20, 16 << 10
-	// tornZeros is the number of zeros at the end of a file that show an unfinished write. Batches often end with a few.
+	// tornZeros is the minimum number of zero bytes at the end of a file that indicates an unfinished write. Complete batches
+	// often end with a few zeros.
 	tornZeros = 16
 )
 
@@ -180,8 +181,8 @@ func (s *segmentReader) holds(offset int64) bool {
 	return offset >= s.segment.Base && offset-s.segment.Base <= math.MaxInt32
 }
 
-// skip passes over a position without a valid batch, and returns the position of the next one. The size is that of the
-// invalid batch, or 0 if it is not known.
+// skip passes over invalid bytes at a position, and returns the position of the next valid batch. The argument size is the size
+// of the invalid batch, or 0 if it is not known.
 func (s *segmentReader) skip(position, size int64, problem string) (int64, error) {
 	if s.end < 0 {
 		s.end = s.dataEnd()
@@ -216,7 +217,7 @@ func (s *segmentReader) skip(position, size int64, problem string) (int64, error
 	return resume, nil
 }
 
-// isValidAt reports whether the log continues at a position.
+// isValidAt reports whether a valid batch with a plausible offset starts at the given position.
 func (s *segmentReader) isValidAt(position int64) bool {
 	if offset, _, ok := recordbatch.Peek(s.at(position, recordbatch.PeekSize)); !ok || offset < s.next || !s.holds(offset) {
 		return false

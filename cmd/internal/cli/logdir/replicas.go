@@ -54,8 +54,8 @@ type Replica struct {
 // Partition contains the replicas of a partition. The most recent one is the first, and empty ones are the last.
 type Partition []Replica
 
-// Replicas returns the partitions of a topic among some logs, in the order of their numbers. It reads the end of each
-// replica, and fails if the replicas come from different clusters.
+// Replicas finds the replicas of a topic in logs, and returns them grouped by partition, in the order of the partition numbers.
+// It reads the end of each replica, and fails if the replicas come from different clusters.
 func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Partition, error) {
 	logs = slices.DeleteFunc(slices.Clone(logs), func(l Log) bool { return l.Topic != topic })
 	slices.SortStableFunc(logs, func(a, b Log) int { return cmp.Compare(a.Partition, b.Partition) })
@@ -151,7 +151,7 @@ func readFields(path string) []string {
 	return strings.Fields(textfile.Decode(raw))
 }
 
-// end reads the last segment that has a batch.
+// end returns the end of a log. It finds it in the last segment that contains a batch.
 func (r *Reader) end(ctx context.Context, l Log) (End, error) {
 	end := End{LeaderEpoch: -1, isEmpty: true}
 	for _, s := range slices.Backward(l.Segments) {
@@ -167,8 +167,8 @@ func (r *Reader) end(ctx context.Context, l Log) (End, error) {
 		}
 	}
 	end.batchEpoch = end.LeaderEpoch
-	// A new leader notes its epoch before it writes a batch. After a version and a count, the file has pairs of an epoch and
-	// its first offset. An epoch that begins after the end of the log belongs to batches that the crash has lost.
+	// A new leader adds its epoch to this file before it writes a batch. The file contains a version, a count, and then pairs of
+	// an epoch and its first offset. If an epoch begins after the end of the log, its batches were lost in a crash.
 	fields := readFields(filepath.Join(l.Path, "leader-epoch-checkpoint"))
 	for i := 2; i+1 < len(fields); i += 2 {
 		epoch, err := strconv.ParseInt(fields[i], 10, 32)

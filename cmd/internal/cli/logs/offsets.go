@@ -41,7 +41,7 @@ func (k *offsetKey) AppendJSON(dst []byte) []byte {
 	return append(strconv.AppendInt(append(dst, k.headJSON...), int64(k.Partition), 10), '}')
 }
 
-// tailAt is the end of the version, the offset and the leader epoch in a value of version 3 or 4.
+// tailAt is the position of the first byte after the version, the offset and the leader epoch, in a value of version 3 or 4.
 const tailAt = 2 + 8 + 4
 
 type offsetValue struct {

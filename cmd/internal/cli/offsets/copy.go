@@ -51,7 +51,7 @@ type importCommand struct {
 	Partitions  int  `placeholder:"N" help:"If --from names folders: the cluster's offsets.topic.num.partitions (default: derived from the groups' names)."`
 }
 
-// errImportToWatch has the code with which the server refuses such a plan.
+// errImportToWatch refuses an import into kcoord watch. It has the same gRPC code as the server's own refusal of such a plan.
 var errImportToWatch = status.Error(codes.FailedPrecondition, "kcoord watch coordinates nothing, so it cannot import offsets: to import them, run kcoord serve")
 
 // Run copies offsets from the broker's own coordinator to kcoord.
@@ -97,8 +97,8 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	}, func(api cli.API, _ *brokerClient) copyTarget { return kcoordTarget{api} })
 }
 
-// checkVisible fails if the user may not describe all topics and the groups to copy. The broker would leave out their
-// offsets without an error.
+// checkVisible fails unless the user has the right to describe all topics, and also the groups to copy. Without these rights, the
+// broker would silently leave out offsets.
 func (i *importCommand) checkVisible(b *brokerClient) error {
 	scopes := []check.Scope{check.DescribeTopics, check.DescribeGroups}
 	if len(i.Group) > 0 {

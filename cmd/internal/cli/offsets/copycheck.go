@@ -21,7 +21,8 @@ import (
 
 // copyTarget receives the offsets of a copy. It is kcoord or a broker.
 type copyTarget interface {
-	// ends returns the end offsets of the topics' partitions, and whether a missing partition is known not to exist.
+	// ends returns the end offsets of the topics' partitions. If isComplete is true, a partition that is missing from the result
+	// does not exist.
 	ends(ctx context.Context, topics []string) (ends map[entity.TopicPartition]int64, isComplete bool)
 	// check returns the errors that commit would return. For a group with members, it prints a warning and returns no error.
 	check(ctx context.Context, a *cli.AdminFlags, copies []groupCopy) []error
@@ -135,7 +136,7 @@ func compareWithTopics(ctx context.Context, target copyTarget, copies []groupCop
 	warn(shorter, "some offsets are beyond the end of these topics, so consumers would apply auto.offset.reset")
 }
 
-// dropImpossible removes the changes of partitions that do not exist, because kcoord would refuse their whole group.
+// dropImpossible removes the changes for partitions that do not exist. Otherwise kcoord would refuse all changes of the group.
 func dropImpossible(copies []groupCopy) error {
 	dropped := 0
 	for _, c := range copies {

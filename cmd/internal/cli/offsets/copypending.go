@@ -97,8 +97,8 @@ func (p *pendingOffsets) isPending(ctx context.Context, group string) (bool, err
 	}), err
 }
 
-// refuseOpenTransactions fails while kcoord has an open transaction. Its offsets would be missing at the broker, and
-// nothing would end it after kcoord is gone.
+// refuseOpenTransactions fails if kcoord has an open transaction. The broker would lack the offsets of that transaction, and no
+// coordinator would end the transaction after kcoord is gone.
 func refuseOpenTransactions(ctx context.Context, api cli.API) error {
 	listed, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{States: []string{"Ongoing", "PrepareCommit", "PrepareAbort"}})
 	if err != nil || len(listed.GetTransactions()) == 0 {

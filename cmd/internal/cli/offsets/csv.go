@@ -170,7 +170,7 @@ func (r csvRow) isData() bool {
 	return n >= 3 && wholeNumber.MatchString(r.cells[n-2]) && wholeNumber.MatchString(r.cells[n-1])
 }
 
-// isHeader reports whether a row names the column of the partitions, and that of the topics or the offsets.
+// isHeader reports whether a row is a header: it has the heading "partition", and also "topic" or "offset".
 func (r csvRow) isHeader() bool {
 	has := func(column string) bool {
 		return slices.ContainsFunc(r.cells, func(cell string) bool { return heading(cell) == column })

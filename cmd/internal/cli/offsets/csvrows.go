@@ -17,7 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// headBytes is how much of a file decides its separator and its columns. It holds several rows with the longest group ids.
+// headBytes is how many bytes at the start of a file are read to detect its separator and its columns. That is enough for several
+// rows, even with the longest group ids.
 const headBytes = 256 << 10
 
 type csvRow struct {
@@ -70,7 +71,7 @@ func (r *rowReader) next() (csvRow, error) {
 
 func isSyntaxError(err error) bool { return errors.As(err, new(*csv.ParseError)) }
 
-// firstEndsWithCR matches text whose first line end outside quotes has no LF.
+// firstEndsWithCR matches text whose first line ends with CR but no LF. Line breaks inside quotes do not count.
 var firstEndsWithCR = regexp.MustCompile(`^([^"\r\n]|"[^"]*")*\r+[^\r\n]`)
 
 // openTable returns the first rows of the table in a file, and a function that reads all its rows, starting with those same rows.

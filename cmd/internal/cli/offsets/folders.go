@@ -216,8 +216,9 @@ func (p *offsetsReplay) end(marker storage.Txn) {
 	p.state.Apply(p.applied, &state.Record{Kind: state.KindMarker, Txn: marker})
 }
 
-// finish adds the groups of the partition to the rescue. A producer learns that its transaction is committed before the
-// markers are written. So finish completes such transactions, as the brokers would at their next start.
+// finish adds the partition's groups to the rescued groups. It first completes the transactions that are committed but have no
+// marker yet, as the brokers would at their next start. This is necessary because a producer learns of the commit before the
+// markers are written.
 func (p *offsetsReplay) finish(ctx context.Context) error {
 	if len(p.open) > 0 && p.commits == nil {
 		if err := p.readCommits(ctx); err != nil {

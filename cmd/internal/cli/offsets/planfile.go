@@ -122,7 +122,7 @@ func (l *changeList) checkRepeats() error {
 	return nil
 }
 
-// fields has a function for each key of a mapping, which stores its value.
+// fields maps each key of a YAML mapping to the function that stores the key's value.
 type fields map[string]func(key string, value *yaml.Node) error
 
 // grpcKeys has the keys that gRPC tools spell differently.

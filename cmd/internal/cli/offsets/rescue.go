@@ -108,8 +108,8 @@ func (r *rescue) leaveOutBrokerGroups(listed *adminpb.ListGroupsResponse) {
 	}
 }
 
-// printSource prints the source of the offsets, and the gaps in its folders. If the output is data, only plans may
-// appear on stdout, because kcoord offsets apply reads them.
+// printSource prints where the offsets come from, and what is missing in those folders. If the output format is JSON or YAML, it
+// prints nothing to stdout. Only plans may appear there, because kcoord offsets apply reads that output.
 func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 	if highest := r.chosen[len(r.chosen)-1]; count == 0 {
 		count = r.census.Partitions(r.partitions)

@@ -130,8 +130,8 @@ func (p Plan) countPlaced(ctx context.Context, cluster kmsg.Requestor) (placed, 
 	return placed, total, nil
 }
 
-// retry repeats a step until Kafka accepts it, or refuses it for good. The controller learns of a lifted cordon only with
-// the broker's next heartbeat, and calls the assignment invalid until then.
+// retry repeats a step until Kafka accepts it, or refuses it for good. It also retries after INVALID_REPLICA_ASSIGNMENT: when a
+// broker's cordon is lifted, the controller returns this error until it receives the broker's next heartbeat.
 func retry(ctx context.Context, step func() error) error {
 	deadline := time.Now().Add(retryTime)
 	for {

@@ -140,7 +140,7 @@ func create(ctx context.Context, cluster kmsg.Requestor, t Topic) error {
 	return errorOf(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage)
 }
 
-// reassign replaces any running reassignments of the same partitions.
+// reassign asks Kafka to reassign the partitions in t.toAssign. This replaces any running reassignments of these partitions.
 func reassign(ctx context.Context, cluster kmsg.Requestor, t Topic) error {
 	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: t.Name}
 	for _, id := range t.toAssign {

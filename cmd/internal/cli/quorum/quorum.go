@@ -84,7 +84,7 @@ func majorityNote(voters int) string {
 	return fmt.Sprintf("The quorum needs %d of %s.", voters/2+1, table.Count(int64(voters), "voter"))
 }
 
-// voterArguments name a node with one of its data folders.
+// voterArguments identify a node and one of its data folders.
 type voterArguments struct {
 	Node        int32  `arg:"" help:"Id of the node."`
 	DirectoryID string `placeholder:"ID" help:"Directory id of the node, from kcoord quorum describe (default: any)."`
@@ -138,7 +138,7 @@ func (c *transferCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// printChange prints a response as data, or a sentence about it.
+// printChange prints the response if the user has asked for a data format. Otherwise it prints the sentence.
 func printChange(a *cli.AdminFlags, resp proto.Message, sentence string) error {
 	if a.IsData() {
 		return a.PrintData(resp)

@@ -38,7 +38,7 @@ func (p *printer) names(log string, names []rollback.Text, count int) string {
 	return table.Count(int64(count), entityNouns[log]) + ": " + rollback.ListNames(names, count, p.maxNames)
 }
 
-// format returns the report as text. With isWide, it has all names and the record types, and no line is wrapped.
+// format returns the report as text. If isWide is set, the text lists all names and the record types, and no line is wrapped.
 func format(r *rollback.Report, release mv.Release, isWide bool) string {
 	p := &printer{width: 80, maxNames: 10}
 	if isWide {

@@ -66,7 +66,7 @@ func (l listener) hop() config.Protocol {
 	return config.Plaintext
 }
 
-// ownKey returns the key that overrides a general key for this listener.
+// ownKey returns the per-listener form of a general key. For this listener, it overrides the general key.
 func (l listener) ownKey(key string) string {
 	return "listener.name." + strings.ToLower(l.name) + "." + key
 }

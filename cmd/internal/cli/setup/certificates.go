@@ -154,7 +154,7 @@ func (p *Plan) planIssuer() (string, error) {
 	return pemText(issuer), nil
 }
 
-// issuerLifetime is long, because a new issuer needs a change at the broker.
+// issuerLifetime is long, because replacing the issuer means changing the broker's truststore.
 const issuerLifetime = 20 * 365 * 24 * time.Hour
 
 func newIssuer(host string) ([]byte, error) {

@@ -20,7 +20,8 @@ type line struct {
 	WasSet bool   `json:"wasSet"` // otherwise Back spells out what applied without the key
 }
 
-// lines returns the changes that move the listeners for clients to loopback. issuer is a certificate as PEM text.
+// lines returns the changes of the broker's settings that move its client listeners to a loopback address. issuer is a
+// certificate as PEM text.
 func (b *broker) lines(issuer string) (all []line) {
 	add := func(key, move, implied string) {
 		v := b.get(key)

@@ -29,7 +29,8 @@ type Machine struct {
 	names    []string
 	operator string // the caller of sudo, or ""
 	program  string // this kcoord
-	// run runs a command as a user, or as root for nil. It returns the command's output, unless it writes that to out.
+	// run runs a command as the given user, or as root if the user is nil. If out is not nil, it writes the command's output to
+	// out. Otherwise it returns the output.
 	run func(ctx context.Context, as *syscall.Credential, out io.Writer, command ...string) (string, error)
 	// inquire is quorumsetup.Inquire.
 	inquire func(ctx context.Context, q config.Quorum, clusterID string) (*quorumsetup.Running, error)
@@ -144,7 +145,7 @@ func nameOrID(name string, id uint32) string {
 	return strconv.Itoa(int(id))
 }
 
-// hiddenFolders are those that ProtectHome= and PrivateTmp= in kcoord's unit hide.
+// hiddenFolders are the folders that kcoord cannot see, because its systemd unit sets ProtectHome= and PrivateTmp=.
 var hiddenFolders = []string{"/home/", "/root/", "/run/user/", "/tmp/", "/var/tmp/"}
 
 // groupsToRead returns the groups that a user must join to read a file. It never returns root's group.

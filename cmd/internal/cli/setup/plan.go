@@ -392,7 +392,7 @@ func (s *step) restoreOnFailure(files []file) {
 	}
 }
 
-// command adds a step that runs commands. It shows the output of those that run as kcoord.
+// command adds a step that runs commands. The step shows their output only if they run as the user kcoord, and not as root.
 func (p *Plan) command(text string, as *syscall.Credential, advice string, commands ...[]string) {
 	p.steps = append(p.steps, step{text, func(ctx context.Context, out io.Writer) error {
 		if as == nil {

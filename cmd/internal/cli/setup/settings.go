@@ -12,10 +12,10 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// kcoord's usual ports. If the broker has one of them, kcoord adds portStep.
+// These are kcoord's usual ports. If the broker uses one of them, kcoord adds portStep to that port until it finds a free one.
 const adminPort, httpPort, quorumPort, portStep = 9094, 9095, 9096, 100
 
-// node has what kcoord's settings need besides the broker's file.
+// node contains the values for kcoord's settings that do not come from the broker's file.
 type node struct {
 	hosts      []string // of all nodes
 	host       string
@@ -30,8 +30,8 @@ type node struct {
 	joined      *joined // nil for the first machines of a quorum
 }
 
-// newNode finds this machine among the hosts, and chooses its ports. The machine has the given names, and those of its
-// broker's listeners. The quorum's port may be 0.
+// newNode finds this machine among the hosts, and chooses its ports. It recognizes the machine by the given names, and by the
+// hosts of its broker's listeners. quorum is the wanted quorum port, or 0 for the usual one.
 func newNode(b *broker, hosts, names []string, quorum int, joins bool) (n node, err error) {
 	n.hosts = hosts
 	for i, host := range hosts {
@@ -81,7 +81,8 @@ func shortName(host string) string {
 	return name
 }
 
-// voters returns the first five hosts, or the first three. A fourth voter would not let the quorum survive more failures.
+// voters returns the first five hosts if there are that many, and otherwise at most the first three. A quorum of four voters
+// survives no more failures than a quorum of three.
 func (n node) voters() []string {
 	if len(n.hosts) >= 5 {
 		return n.hosts[:5]

@@ -21,7 +21,7 @@ const (
 	minWidth     = 40
 	// maxGapLines limits the lines that say why parts of the status are unknown.
 	maxGapLines = 5
-	// shortProblem limits the lines of each problem's text, if the problems do not fit otherwise.
+	// shortProblem is the maximum number of lines for each problem's text. It applies only if the full texts do not fit.
 	shortProblem = 3
 	// oldFindings is how old the findings must be before the screen shows their age.
 	oldFindings = 10 * time.Second
@@ -118,7 +118,8 @@ func (s screen) attentionLines(r *report, room int) []string {
 	return lines
 }
 
-// wholeProblem never breaks the command, so that it can be copied.
+// wholeProblem returns the lines for the full text of a problem. It never wraps the problem's command, so that the user can copy
+// it.
 func (s screen) wholeProblem(p problem) []string {
 	lines := s.wrap("- " + p.Text)
 	if p.Command != "" {

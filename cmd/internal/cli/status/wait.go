@@ -74,7 +74,7 @@ func (c *WaitCommand) Run(ctx context.Context) error {
 // waiter is one run of kcoord wait.
 type waiter struct {
 	flags *cli.AdminFlags
-	// connect opens a new connection for each round, because gRPC would wait longer after each refused one.
+	// connect opens a new gRPC client for each round. A reused client would back off longer after each refused connection.
 	connect  func(context.Context, func(context.Context, cli.API) error) error
 	progress io.Writer
 

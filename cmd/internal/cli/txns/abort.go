@@ -49,7 +49,7 @@ type abortCommand struct {
 	cli.ChangeFlags
 }
 
-// Run shows a transaction and aborts exactly this one.
+// Run shows a transaction, and then aborts only the transaction that it has shown.
 func (c *abortCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if c.InDoubt {
 		if c.target != (target{}) {

@@ -12,7 +12,7 @@ type commitCommand struct {
 	cli.ChangeFlags
 }
 
-// Run shows a transaction and commits exactly this one.
+// Run shows a transaction, and then commits exactly the transaction that it has shown.
 func (c *commitCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err := c.check(); err != nil {
 		return err

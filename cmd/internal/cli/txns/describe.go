@@ -18,7 +18,8 @@ type describeCommand struct {
 	Pattern []string `sep:"none" placeholder:"REGEXP" help:"Select kcoord's transactional ids that match this regular expression (RE2) completely. May be repeated."`
 }
 
-// selectIDs returns the named ids, or those of kcoord that match a pattern.
+// selectIDs returns the transactional ids named on the command line. If there are patterns, it returns the matching ids that
+// kcoord owns instead.
 func (d *describeCommand) selectIDs(ctx context.Context, api cli.API) (ids []string, _ error) {
 	if len(d.Pattern) == 0 {
 		return d.IDs, nil

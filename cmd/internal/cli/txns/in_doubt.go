@@ -73,8 +73,8 @@ func incompleteError(resp *adminpb.ListInDoubtResponse) error {
 	return fmt.Errorf("further transactions may be in doubt: %s", resp.GetIncomplete())
 }
 
-// leaveOutCommits removes the transactions that kcoord itself may have committed, because a decision is final. It returns an
-// error for each.
+// leaveOutCommits removes from resp the transactions that kcoord itself may have committed. They must not be aborted with the
+// others, because a decision to commit is final. It returns an error for each transaction that it removes.
 func leaveOutCommits(resp *adminpb.ListInDoubtResponse) (errs []error) {
 	resp.Transactions = slices.DeleteFunc(resp.Transactions, func(p *adminpb.AbortPlan) bool {
 		if id := p.GetProducerId(); p.GetMayBeCommit() {

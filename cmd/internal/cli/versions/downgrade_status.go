@@ -94,9 +94,8 @@ func (d *downgradeStatusCommand) printRefusal(r *adminpb.RefusedDowngrade) error
 	return d.PrintNote(notes + "Then repeat the downgrade, which also updates this table.\n")
 }
 
-// rewriteProgress returns how many records are rewritten or deleted, and how many were planned. If nothing was planned,
-// it counts shards instead. Until the rewrite has ended, the result done is lower than the result total, even if more
-// records than planned are rewritten.
+// rewriteProgress returns how many records have been rewritten or deleted, and how many were planned. If nothing was planned, it
+// counts shards instead. While the rewrite is running, done < total holds, even if it has rewritten more records than planned.
 func rewriteProgress(r *adminpb.Rewrite) (done, total int) {
 	if total = int(r.GetPlanned()); total == 0 {
 		return int(r.GetShardsDone()), int(r.GetShards())

@@ -13,7 +13,7 @@ import (
 // ListCommand is kcoord versions.
 type ListCommand struct{ cli.OutputFlag }
 
-// listedVersion is a row of the table, for programs.
+// listedVersion is a row of the table of versions, in machine-readable form.
 type listedVersion struct {
 	Name             string   `yaml:"name"`
 	Level            *int     `yaml:"level"` // nil for a version without a feature level

@@ -69,8 +69,8 @@ func guard(u config.Upstream) (g upstream.Guard, err error) {
 	return g, nil
 }
 
-// SharedListener returns the listener whose clients use the same listener of the brokers as kcoord's account. It returns
-// false if the account has a listener of its own.
+// SharedListener returns the kcoord listener that forwards its clients to the broker listener that kcoord's account also uses. It
+// returns false if only the account uses that broker listener.
 func SharedListener(c config.Config) (config.Listener, bool) {
 	for _, l := range c.Listeners {
 		if slices.Equal(l.Upstream.Servers, c.Account.Servers) {

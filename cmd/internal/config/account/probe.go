@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// Probe asks who responds on an address. It does not log in.
+// Probe connects to an address and identifies the server there. It does not log in.
 func Probe(ctx context.Context, address string, u config.Upstream) (_ upstream.Responder, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -20,7 +20,7 @@ func Probe(ctx context.Context, address string, u config.Upstream) (_ upstream.R
 		return upstream.Responder{}, err
 	}
 	if u.Protocol.HasTLS() {
-		// The certificate need not name the address on which kcoord listens. No secret is sent.
+		// Do not verify the certificate, because it need not name the address on which kcoord listens. The probe sends no secret.
 		if a.TLS, err = Unverified(u.SSL, ssl.Open); err != nil {
 			return upstream.Responder{}, err
 		}

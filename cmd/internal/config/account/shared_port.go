@@ -22,7 +22,7 @@ type SharedPort struct {
 	mistake error
 }
 
-// OpenSharedPort fails if the broker's user does not exist.
+// OpenSharedPort returns the SharedPort of a listener. It fails if the user in sidecar.broker.user does not exist.
 func OpenSharedPort(l config.Listener) (*SharedPort, error) {
 	g, err := guard(l.Upstream)
 	return &SharedPort{l: l, upstream: l.Upstream.Servers[0], user: g.User}, err

@@ -42,7 +42,7 @@ func Check(c config.Config, m *datafolder.Membership) error {
 	return nil
 }
 
-// PortOptions returns those options of the quorum port that follow from the settings. It calls open for TLS.
+// PortOptions derives the options of the quorum port from the settings. If the port uses TLS, it calls open to load the stores.
 func PortOptions(c config.Config, open func(ssl.Settings) (*ssl.Stores, error), log zerolog.Logger) (o controller.Options, err error) {
 	o = controller.Options{
 		Address: c.Quorum.Listen, Nodes: c.Quorum.NodePrincipals, Authorize: c.Authorize, AuthenticationTimeout: c.AuthenticationTimeout, Log: log,
@@ -63,7 +63,8 @@ func ReplicaOptions(c config.Config, m *datafolder.Membership, port *controller.
 		Settings:               fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", c.Shards, c.TxnShards),
 		Dial:                   port.Dial,
 	}
-	// The host comes from the setting, because certificates contain names. The port in the setting may be 0.
+	// The host comes from the setting, because certificates contain names. The port comes from the socket, because the port in
+	// the setting may be 0.
 	host, _, _ := net.SplitHostPort(q.Listen)
 	_, number, _ := net.SplitHostPort(port.Addr().String())
 	self := datafolder.Voter{NodeID: m.NodeID, DirectoryID: m.DirectoryID, Address: cmp.Or(q.Advertise, net.JoinHostPort(host, number))}

@@ -19,7 +19,8 @@ var abbreviations = map[string]string{
 	"PST": "America/Los_Angeles", "PDT": "America/Los_Angeles",
 }
 
-// offsetZone matches UTC or an offset from it. The offset counts, even if a name follows as in Go's and Java's output.
+// offsetZone matches UTC or an offset from UTC. A zone name may follow the offset, as in Go's and Java's output, but only the
+// offset is used.
 var offsetZone = regexp.MustCompile(`(?i)^(?:z|utc|gmt|(?:utc ?|gmt ?)?([+-])(\d\d?)(?::?([0-5]\d))?)(?: (?-i:[A-Z]{3,5})| [+-]\d+| ?\[[\w/+-]+\]| \([a-z ]+\))?$`)
 
 // zone is a time zone as the user has named it.

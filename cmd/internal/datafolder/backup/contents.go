@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// Contents summarizes the key table of a log. A backup may also have a few records that arrived after its save began.
+// Contents summarizes the key table of a log. A backup may contain a few more records, which arrived while it was being saved.
 type Contents struct {
 	MetadataVersion  string `yaml:"metadata_version"` // "" if no coordinator has used the log
 	Groups           int64  `yaml:"groups"`
@@ -23,7 +23,8 @@ type Contents struct {
 	lineage lineage
 }
 
-// Add counts a key and value of pebblelog.Backend.Export. It fails if this build does not know the finalized version.
+// Add adds one key-value pair from pebblelog.Backend.Export to the summary. It fails if this build of kcoord does not know the
+// log's finalized version.
 func (c *Contents) Add(key, value []byte) error {
 	e, err := pebblelog.DecodeExported(key, value)
 	if err != nil {

@@ -27,7 +27,8 @@ func (c cause) MarshalZerologObject(e *zerolog.Event) {
 	e.EmbedObject(audit.Caller{Address: c.Address, ClientID: c.ClientID, Principal: c.Principal})
 }
 
-// Undo implements features.Cause. It uses the cluster's earlier levels, which may differ from kcoord's.
+// Undo implements features.Cause. Its commands restore the feature levels that the cluster had before the request. These may
+// differ from the levels that kcoord had.
 func (c cause) Undo() string {
 	flags := map[string][]string{}
 	note := ""

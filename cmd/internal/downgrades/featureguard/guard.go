@@ -21,7 +21,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Versions is an *upgrade.Versions, with some facts about its coordinator.
+// Versions combines methods of *upgrade.Versions with queries about the coordinator's transactional ids.
 type Versions interface {
 	Finalized() upgrade.Finalized
 	Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error)
@@ -150,7 +150,8 @@ func (g *Guard) earlierChange(r features.Request) string {
 	return ""
 }
 
-// follow changes kcoord's records after the cluster has accepted a request. If it fails, the request stays pending.
+// follow changes kcoord's records to match a request that the cluster has accepted. If follow returns an error, the request stays
+// pending.
 //
 // REQUIRES: the lock held.
 func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string, err error) {

@@ -24,7 +24,7 @@ const (
 	maxNames        = 10
 )
 
-// Coordinator is the part of kcoord whose needs a Monitor compares with the cluster.
+// Coordinator tells a Monitor which features kcoord needs. The Monitor compares them with the cluster's features.
 type Coordinator interface {
 	Finalized() upgrade.Finalized
 	Pending() *features.Request
@@ -65,7 +65,8 @@ func (m *Monitor) Needs() []features.Need {
 	return nil
 }
 
-// Run compares regularly until ctx ends, and at once when the cluster lowers a level.
+// Run compares the features that kcoord needs with those of the cluster until ctx ends. It does so at regular intervals, and at
+// once when the cluster lowers a feature level.
 func (m *Monitor) Run(ctx context.Context) {
 	var comparedAt time.Time
 	for {

@@ -17,7 +17,7 @@ import (
 type Options struct {
 	Node    *coordinator.Node
 	Brokers cluster.Sender
-	// ClusterFeatures returns a broker's latest response, or nil while no broker responds. Without it, no Monitor runs.
+	// ClusterFeatures returns a broker's latest response, or nil while no broker responds. If the field is nil, no Monitor runs.
 	ClusterFeatures func() *kmsg.ApiVersionsResponse
 	Log             zerolog.Logger
 }

@@ -15,7 +15,8 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// versionOf returns the version with a level, or the nearest one that kcoord knows.
+// versionOf returns the metadata version that has the given feature level. If kcoord does not know that level, it returns the
+// nearest version that it knows.
 func versionOf(level int16) mv.Version {
 	v, _ := mv.FromLevel(min(max(level, mv.LowestLevel.Level()), mv.Latest.Level()))
 	return v

@@ -29,7 +29,7 @@ const (
 // effects lists the effects in the order of a report, with the worst first.
 var effects = []Effect{groupsNotLoaded, idsNotLoaded, consumerGroupsStop, streamsGroupsStop, shareGroupsStop, idsTooNew, groupsLoseData, idsLoseData}
 
-// Affected lists the groups or transactional ids with the same effect.
+// Affected lists the groups or transactional ids that a downgrade affects in the same way.
 type Affected struct {
 	Effect  Effect `yaml:"effect"`
 	Reason  Text   `yaml:"reason"` // a clause without the names

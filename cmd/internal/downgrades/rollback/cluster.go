@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// ReadTopic replays one replica of each partition of a running cluster. It returns the partitions with a follower that
-// it cannot read. The argument of progress grows from 0 to 1.
+// ReadTopic replays one replica of each partition of a running cluster. It returns the partitions for which it could not read all
+// followers. It calls progress with a value that grows from 0 to 1.
 func (s *Survey) ReadTopic(ctx context.Context, brokers *cluster.Client, log mv.Log, progress func(done float64)) (unchecked []int32, err error) {
 	t, err := topiclog.Open(ctx, brokers, log.String())
 	if err != nil {

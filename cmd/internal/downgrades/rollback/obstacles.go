@@ -20,7 +20,7 @@ const (
 	giveBackIDs    = "Before you restart the producer of an id that kcoord has taken, run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
 )
 
-// RetireIDs is the advice for the transactional ids with which no producer will commit again.
+// RetireIDs is the advice for transactional ids that no producer will use for another commit.
 const RetireIDs = "If an id will not be used again, such as an old one of Kafka Streams, run kcoord txns retire PATTERN"
 
 // remedies has the short forms of clientSteps.

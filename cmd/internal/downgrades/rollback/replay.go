@@ -38,7 +38,8 @@ func entityOf(log mv.Log, key []byte) (string, bool) {
 	return k.TransactionalID, true
 }
 
-// Replay reads one partition as a coordinator does. Its memory depends on the partition's keys, and not on its length.
+// Replay reads one partition as a coordinator does. Its memory use grows with the number of keys in the partition, not with the
+// number of records.
 type Replay struct {
 	*Survey
 	log       mv.Log

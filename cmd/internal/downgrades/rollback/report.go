@@ -9,7 +9,7 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// Report is the result. Its fields have the same names as those of kcoord's own DowngradePlan, where they mean the same.
+// Report is the result of a survey. A field that also exists in kcoord's own DowngradePlan has the same name in both.
 type Report struct {
 	Verdict   Verdict     `yaml:"verdict"`
 	Summary   Text        `yaml:"summary"` // the verdict as a sentence

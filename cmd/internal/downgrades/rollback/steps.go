@@ -75,7 +75,7 @@ func (s *Survey) runFeatures(rest string) string {
 	return "Run " + shell.Command("kafka-features.sh %s", flags) + " " + rest
 }
 
-// featureSteps returns the steps that lower the cluster's levels to those with which the older release starts.
+// featureSteps returns the steps that lower the cluster's feature levels far enough for the older release to start.
 func (s *Survey) featureSteps() []string {
 	var flags strings.Builder
 	for _, f := range mv.Features() {

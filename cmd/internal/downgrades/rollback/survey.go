@@ -71,7 +71,7 @@ type tally struct {
 	byEntity map[string]*EntityRecords
 }
 
-// eachTally calls visit for each loss of a record.
+// eachTally calls visit with the tally of each kind of data loss that the downgrade causes in a record.
 func (s *Survey) eachTally(rec *record, visit func(*tally)) {
 	for rest := rec.lost | rec.ignored; rest != 0; rest &= rest - 1 {
 		what := mv.Fields(1) << bits.TrailingZeros32(uint32(rest))
@@ -86,7 +86,8 @@ func (s *Survey) eachTally(rec *record, visit func(*tally)) {
 	}
 }
 
-// prefixOf returns the type of a key or the version of a value, or -1.
+// prefixOf returns the first two bytes of b as a number: the record type if b is a key, or the version if b is a value. It
+// returns -1 if b is too short.
 func prefixOf(b []byte) int16 {
 	if len(b) < 2 {
 		return -1
@@ -125,7 +126,7 @@ func (s *Survey) count(rec *record, f recordbatch.Frame, stored *recordbatch.Rec
 	})
 }
 
-// countLatest notes that a counted record is the latest of its key.
+// countLatest corrects the totals for a record that was already passed to count, and has turned out to be the latest of its key.
 func (s *Survey) countLatest(rec *record) {
 	if rec.isTombstone {
 		return

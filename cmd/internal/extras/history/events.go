@@ -51,7 +51,7 @@ func (e *Events) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// listAll repeats a request until kcoord has read all groups, or makes no progress.
+// listAll repeats a ListEvents request until kcoord has read the history of all groups, or has stopped making progress.
 func listAll(ctx context.Context, api cli.API, req *adminpb.ListEventsRequest) (*adminpb.ListEventsResponse, error) {
 	const maxSetbacks = 3 // a new leader begins again
 	for previous, setbacks := int32(math.MaxInt32), 0; ; {

@@ -41,7 +41,8 @@ type manyPlans struct {
 	failures []string
 }
 
-// restoreMany is like restore. It applies the plans that can be applied, and then fails if any group is left.
+// restoreMany is like restore, for many groups. It applies the plans that can be applied, and then fails if any group could not
+// be restored.
 func (f *restoreFlags) restoreMany(ctx context.Context, a *cli.AdminFlags, req *adminpb.PlanRestoresRequest) error {
 	if err := f.complete(req.GetEach()); err != nil {
 		return err

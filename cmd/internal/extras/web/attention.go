@@ -66,7 +66,8 @@ func (n *nowView) problem(p *adminpb.Problem) finding {
 	return f
 }
 
-// txnProblem turns the name at the start of the text into a link.
+// txnProblem converts a problem of a transaction to a finding. If the problem's text begins with the transaction's name, that
+// name becomes a link.
 func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 	f, id := n.problem(p), p.GetTransactionalId()
 	if rest, ok := strings.CutPrefix(p.GetText(), "Transaction "+health.ShortName(id)+" "); ok {

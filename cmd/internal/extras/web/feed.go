@@ -42,7 +42,7 @@ func loadFeed(ctx context.Context, v *view) any {
 	return f
 }
 
-// pattern matches the ids that contain the search text in any case.
+// pattern returns a regular expression for the ids that contain the search text, ignoring case.
 func (f *feedView) pattern() string {
 	if f.Search == "" {
 		return ""
@@ -76,7 +76,7 @@ func (f *feedView) Undo(s *adminpb.EventSeries) string {
 	return table.Plain(s.GetUndoCommand()) + f.adminFlags
 }
 
-// Link returns the view of a group with the same range of time.
+// Link returns a link to a group's page that keeps the feed's time range.
 func (f *feedView) Link(id string) string { return groupLink(id) + "&range=" + f.Range.Name }
 
 // Unnamed returns the number of groups that the entry does not name.

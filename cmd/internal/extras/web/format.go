@@ -25,7 +25,7 @@ var functions = template.FuncMap{
 // unknown stands for a number that is absent.
 const unknown = "–"
 
-// text makes a client's text safe to show: control characters and those that change the direction become escapes.
+// text makes a client's text safe to show. It escapes control characters, and characters that change the writing direction.
 func text(s string) string { return table.Plain(cut(s, 2000)) }
 
 // short is like text, for a name in a list.
@@ -135,8 +135,8 @@ func client(principal, id, host string) string {
 	return cmp.Or(who, "a client") + " at " + short(strings.TrimPrefix(host, "/"))
 }
 
-// tone returns the class that gives a state, a kind of event or a rule its color. "Stable" has none, because a stuck
-// group has that state too.
+// tone returns the CSS class that colors a word. The word is a state, a kind of event or a rule. "Stable" gets no color, because
+// a stuck group has that state too.
 func tone(word string) string {
 	switch word {
 	case "CompleteCommit":

@@ -96,7 +96,8 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	}
 	events = append(movesAsSamples(events), now)
 
-	// A partition begins with its first known offset. Otherwise a sum would jump at the first sample of each partition.
+	// Each partition has its first known offset from the start of the chart on. Otherwise the sum of the offsets would jump at
+	// the first sample of each partition.
 	offsets, chosen := map[entity.TopicPartition]*int64{}, g.chosenPartition()
 	for _, e := range events {
 		for _, m := range e.GetChanges() {

@@ -30,7 +30,8 @@ type stay struct {
 	from, until int64
 }
 
-// lanes returns a lane for each client id: first those with members, and then those that left last.
+// lanes returns a lane for each client id. Lanes with current members come first. The others follow, ordered by when their last
+// member left, the most recent first.
 func (g *groupView) lanes(axis chart.Axis, events []*adminpb.GroupEvent) (lanes []lane) {
 	clientOf, stays := g.clientIDs(events), map[string][]stay{}
 	for _, s := range g.stays(axis, events) {

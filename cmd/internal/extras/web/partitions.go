@@ -96,7 +96,8 @@ func (g *groupView) offsetTables() *offsetTables {
 	return &tables
 }
 
-// matches reports whether a filter in lower case is the partition's number, or else a part of its name or its client.
+// matches reports whether the partition matches a filter, which must be in lower case. A number must equal the partition's
+// number. Any other text must occur in the partition's name, or in its client's id or host.
 func (p partition) matches(filter string) bool {
 	if number, err := strconv.Atoi(filter); err == nil {
 		return number == int(p.GetPartition())

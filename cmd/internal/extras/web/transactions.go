@@ -128,8 +128,8 @@ func openSince(t *adminpb.DescribedTransaction) int64 {
 	return cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())
 }
 
-// addWaiting finds the groups that the visible transactions block. Lag in a topic does not prove that: a group may lag in
-// another partition, or read with read_uncommitted.
+// addWaiting finds the groups that are blocked by the transactions on the page. Lag in a transaction's topic does not prove that
+// a group is blocked: the group may lag in another partition, or read with read_uncommitted.
 func (t *transactionsView) addWaiting(ctx context.Context) {
 	var topics []string
 	for _, x := range t.Open.Items {

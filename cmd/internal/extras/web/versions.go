@@ -70,7 +70,8 @@ func (p *Page) loadVersions(ctx context.Context, v *view) any {
 	return s
 }
 
-// IsPlanOld reports whether the records may have changed much since the plan began. That happens only with many records.
+// IsPlanOld reports whether the plan began so long ago that the records may have changed a lot. A plan takes that long only if
+// there are many records.
 func (s *versionsView) IsPlanOld() bool { return s.Now.Sub(s.Plan.Began) >= time.Minute }
 
 // IsAtTarget reports whether the plan has nothing left to do.

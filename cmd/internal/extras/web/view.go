@@ -66,7 +66,7 @@ const (
 	updateTimeout = 8 * time.Second
 )
 
-// timeout returns how long the view waits for its data. It leaves out the parts that take longer.
+// timeout returns how long the view waits for its data. Parts that take longer are left out of the view.
 func (v *view) timeout() time.Duration {
 	if v.canWait {
 		return updateTimeout
@@ -144,7 +144,8 @@ func (v *view) Failures() (sentences []string) {
 	return sentences
 }
 
-// Param returns a parameter of the URL. Protobuf refuses invalid UTF-8, so it is replaced, as in the names from clients.
+// Param returns a query parameter of the URL. It replaces invalid UTF-8, which Protobuf would refuse. Names that come from
+// clients get the same replacement.
 func (v *view) Param(name string) string { return strings.ToValidUTF8(v.query.Get(name), "\uFFFD") }
 
 // typed returns a parameter that comes from a text field. Pasted names often have spaces around them.
@@ -167,7 +168,7 @@ func (v *view) With(pairs ...any) string {
 // Ago returns the time since a time in milliseconds, such as "3 min".
 func (v *view) Ago(ms int64) string { return duration(max(v.Now.Sub(time.UnixMilli(ms)), 0)) }
 
-// Command returns a command for this kcoord. The format and the values are those of shell.Command.
+// Command formats a shell command like shell.Command, and appends the flags that connect it to this kcoord's admin API.
 func (v *view) Command(format string, values ...any) string {
 	return shell.Command(format, values...) + v.adminFlags
 }

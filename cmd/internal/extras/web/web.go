@@ -59,7 +59,7 @@ type api struct {
 
 const (
 	maxRenders = 16
-	// renderWait is how long a request waits if maxRenders views are in flight.
+	// renderWait is how long a request waits for its turn if maxRenders views are being rendered. Then it fails with errBusy.
 	renderWait = time.Second
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"
 )
 
-// zoneCookie is set by the script. It names the browser's time zone.
+// zoneCookie is the cookie in which the page's JavaScript stores the browser's time zone.
 const zoneCookie = "kcoord-zone"
 
 var zoneName = regexp.MustCompile(`^[A-Z][\w+/-]{1,63}$`)
@@ -31,7 +31,7 @@ type shownTime struct {
 	Exact string // in UTC, with milliseconds
 }
 
-// Time formats a time in milliseconds. kcoord's commands accept both forms.
+// Time formats Unix milliseconds in two forms: in the visitor's zone and in UTC. kcoord's commands accept both forms.
 func (v *view) Time(ms int64) shownTime {
 	return shownTime{chart.Time(ms, v.Now.In(v.Zone)), cli.FormatTime(ms)}
 }

@@ -15,8 +15,8 @@ const (
 	maxPause       = 10 * time.Minute
 )
 
-// pacer limits the attempts at addresses that accept the connection, but have never answered. They probably refuse kcoord's
-// certificate or its account, and log each attempt.
+// pacer slows down the attempts to reach addresses that accept connections, but have never answered. Such a server probably
+// refuses kcoord's certificate or account, and logs each attempt.
 type pacer struct{ byAddress sync.Map }
 
 // pace is the state of one address. Only one attempt runs at a time.
@@ -34,7 +34,8 @@ func (p *pacer) of(address string) *pace {
 
 func (p *pacer) hasWorked(address string) bool { return p.of(address).hasWorked }
 
-// attempt calls try. During a pause, it returns the previous error instead. An address that is known to work gets no pause.
+// attempt calls try, unless the address is in a pause after a failure. Then it returns the previous error instead. Failures cause
+// no pause for an address that is known to work.
 func (p *pacer) attempt(ctx context.Context, address string, isKnown bool, try func(context.Context) error) error {
 	state := p.of(address)
 	state.hasWorked = state.hasWorked || isKnown

@@ -86,7 +86,7 @@ type target struct {
 	hasRecords bool
 }
 
-// entrance is a listener, with the state of its attempts.
+// entrance is a listener for clients, with the state that the connection test keeps about its earlier attempts.
 type entrance struct {
 	Listener
 	pacer  pacer
@@ -158,7 +158,8 @@ func (e *entrance) toOwnBroker(v View, brokers map[int32]string) []target {
 	return []target{listed, t}
 }
 
-// toCoordinator returns the leader's addresses. Some clients take the one in FindCoordinator's answer, and others the one in Metadata.
+// toCoordinator returns the leader's addresses as targets. It includes both the address in FindCoordinator's answer and the
+// address in Metadata, because clients differ in which one they use.
 func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.FindCoordinatorResponse) []target {
 	isElection := v.Node != None && v.Leader == None
 	lacksBrokerID := v.leads() && !v.IsGateway && v.Broker == None // toOwnBroker reports that

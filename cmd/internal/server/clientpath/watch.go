@@ -14,7 +14,7 @@ import (
 
 const (
 	interval = 5 * time.Second
-	// viewInterval is how often a node looks for a change of its View, which starts a round at once.
+	// viewInterval is how often a node checks whether its View has changed. A change starts a round of connection tests at once.
 	viewInterval = 100 * time.Millisecond
 	// followUp is the shorter pause before the next connection test, after a change of the View has triggered one. Other nodes
 	// may notice the change later, so the first result may be outdated soon.
@@ -27,8 +27,8 @@ const (
 	Patience = 15 * time.Second
 )
 
-// Verdict tells whether the addresses that clients get for a node lead to it. It is empty until the node has tried them.
-// The nodes of a quorum share it, so its values must not change.
+// Verdict says whether clients reach a node at the addresses that they are given for it. It is empty until the node has tested
+// these addresses. The nodes of a quorum exchange verdicts, so the strings must not change.
 type Verdict string
 
 // Verdicts, from the best to the worst.
@@ -142,7 +142,8 @@ func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View
 	}
 }
 
-// save stores the steps if a new one has worked. After an error, the next round tries again.
+// save stores which steps of the connection test have worked, if a step has worked for the first time. If storing fails, the next
+// round tries again.
 func (w *Watch) save() {
 	if w.memory.hasNews {
 		w.hasMemory.Store(true)

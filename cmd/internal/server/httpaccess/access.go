@@ -98,7 +98,7 @@ func askForToken(w http.ResponseWriter, reason string) {
 	http.Error(w, reason, http.StatusUnauthorized)
 }
 
-// refusal returns why a request is refused whatever its credentials are, or "".
+// refusal applies the rules that do not depend on a request's credentials. It returns why the request is refused, or "".
 func (a Access) refusal(r *http.Request) string {
 	at := a.Address.Addr().Unmap()
 	isLocal := remoteAddress(r).Addr().IsLoopback()

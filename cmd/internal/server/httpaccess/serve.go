@@ -14,11 +14,11 @@ import (
 	"github.com/kcoord/kcoord/internal/net/localuser"
 )
 
-// remoteKey is the key of a connection's own remote address in its context. A request has only the text of that address.
+// remoteKey is the context key for a connection's remote net.Addr. An http.Request has that address only as text.
 type remoteKey struct{}
 
-// Serve is like s.Serve, but lets the guards ask the kernel for the user of a connection. If the admin API has TLS, the port accepts
-// both HTTPS and HTTP. So scrapers and probes need no change.
+// Serve is like s.Serve, but lets the guards ask the kernel which local user has opened a connection. If the admin API has TLS,
+// the port accepts both HTTPS and HTTP, so that scrapers and probes need no change.
 func (a Access) Serve(s *http.Server, l net.Listener) error {
 	l = localuser.Listen(l)
 	s.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {

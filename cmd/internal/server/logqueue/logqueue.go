@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// The queue is full at maxBytes, and for audit lines at maxAuditBytes.
+	// The queue accepts ordinary lines until it holds maxBytes, and audit lines until it holds maxAuditBytes.
 	maxBytes      = 2 << 20
 	maxAuditBytes = 8 << 20
 	// The reader counts as paused if one write takes pausedAfter, and as stalled if it takes stalledAfter.

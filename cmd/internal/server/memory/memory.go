@@ -21,8 +21,8 @@ type Limits struct {
 	Go      int64 // GOMEMLIMIT
 }
 
-// Setup returns the limits of the process. Its first call sets the collector's limit unless GOMEMLIMIT is set, and its
-// pace unless GOGC is set.
+// Setup returns the memory limits of the process. The first call also configures the garbage collector: its memory limit unless
+// GOMEMLIMIT is set, and its pace unless GOGC is set.
 var Setup = sync.OnceValue(func() Limits {
 	l := Limits{Machine: known(memlimit.FromSystem()), Cgroup: known(memlimit.FromCgroup())}
 	if os.Getenv("GOMEMLIMIT") != "" {

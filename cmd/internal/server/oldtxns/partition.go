@@ -29,7 +29,8 @@ type partition struct {
 	readAt time.Time
 }
 
-// read catches up with the log, and calls use. If ctx ends first, the next call continues, so a long log only delays the answer.
+// read catches up with the log, and then calls use. If ctx ends first, the next call of read resumes where this one stopped. So a
+// long log only delays the answer.
 func (p *partition) read(ctx context.Context, topic topiclog.Topic, use func(latest map[string]described)) error {
 	select {
 	case p.inUse <- struct{}{}:

@@ -1,8 +1,8 @@
-// Package oldtxns answers DescribeTransactions and ListTransactions for brokers before Kafka 3.0, which lack both. Without
-// them, the id of a running producer would count as new, and get a second coordinator.
+// Package oldtxns answers DescribeTransactions and ListTransactions on behalf of brokers before Kafka 3.0, which lack both APIs.
+// Without these answers, the transactional id of a running producer would count as new, and get a second coordinator.
 //
-// The answers come from __transaction_state. A coordinator changes its state only after the record is below the high
-// watermark, so the log has all that it has acknowledged.
+// The answers come from __transaction_state. A coordinator changes its state only after the record is below the high watermark,
+// so that log contains every change that the coordinator has acknowledged.
 package oldtxns
 
 import (
@@ -25,7 +25,8 @@ type sender struct {
 	partitions sync.Map // of *partition, by index
 }
 
-// Wrap returns a sender that reads the log only if a broker lacks one of the two APIs.
+// Wrap returns a sender that answers DescribeTransactions and ListTransactions from __transaction_state, but only if the broker
+// lacks the API.
 func Wrap(s cluster.Sender) cluster.Sender { return &sender{brokers: cluster.New(s)} }
 
 func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {

@@ -22,7 +22,8 @@ const (
 	exitStorage = 70 // as the default of pebblelog.Options.Fatal
 	// panicInterval is the shortest time between two log lines about panics at the same place.
 	panicInterval = time.Minute
-	// An exit waits this long for the reader of the log. A process whose state is broken must end soon.
+	// shutdownWait and crashWait limit how long an exit waits for queued log lines to be written. crashWait is shorter, because a
+	// process whose state is broken must end soon.
 	shutdownWait, crashWait = 5 * time.Second, time.Second
 )
 

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Range gives each subscriber of a topic one range of its partitions. The ranges differ in length by at most one, and
-// the longer ones come first. Topics with the same subscribers and the same number of partitions are split alike, so
-// that an application can join them.
+// Range gives each subscriber of a topic one range of the topic's partitions. The ranges differ in length by at most one, and the
+// longer ones come first. Topics with the same subscribers and the same number of partitions are split alike, so that an
+// application can join their records.
 //
-// Range ignores the present targets. A static member keeps its partitions when it returns with another member id,
-// because its instance id decides its place.
+// Range ignores the current target assignments. A static member keeps its partitions when it returns with another member id,
+// because its instance id decides its place in the order of members.
 func Range(spec Spec) Result {
 	p := newPlan(spec, staticFirst)
 	var heads rankHeap // the next member of each cohort

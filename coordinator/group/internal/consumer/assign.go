@@ -18,7 +18,7 @@ const (
 	jobTimeout = 30 * time.Second
 )
 
-// Job is an effect that asks for a large assignment.
+// Job is an effect that requests the computation of an assignment that is too large to compute within a step.
 type Job struct {
 	Group string
 	input *snapshot
@@ -63,7 +63,8 @@ func (g *Group) assignorName() (best string) {
 	return best
 }
 
-// updateTarget computes the target assignment if it is out of date, or asks for it with a Job.
+// updateTarget computes the target assignment if it is out of date. If the assignment is large, updateTarget emits a Job to
+// compute it instead.
 func (g *Group) updateTarget(cat *Catalog) {
 	g.noticeTopics(cat)
 	if g.isIncomplete {

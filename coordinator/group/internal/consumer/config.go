@@ -11,8 +11,8 @@ type Settings struct {
 
 // Config contains the settings of consumer groups.
 type Config struct {
-	// Enabled allows consumer groups. Otherwise stored groups are frozen: their members must try again and do not time
-	// out, and only tombstones of their records are written.
+	// Enabled allows consumer groups. If it is false, stored groups are frozen: their members are told to retry and do not time
+	// out, and the only records written for these groups are tombstones.
 	Enabled bool
 	Settings
 	MaxSize              int             // group.consumer.max.size

@@ -84,7 +84,7 @@ func (r Heartbeat) Check(cfg *Config) *Failure {
 // metadata of topics.
 const soon = 250 * time.Millisecond
 
-// Heartbeat handles a request that has passed Check. If it fails, it has at most renewed a session.
+// Heartbeat handles a request that has passed Check. A failed heartbeat changes nothing, except that it may renew a session.
 func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 	if r.MemberEpoch < 0 {
 		return g.leave(r)
@@ -199,7 +199,7 @@ func (g *Group) joiner(id string, instance *string) *member {
 	return newMember(id)
 }
 
-// applyTo returns a member's info with the fields that the request contains.
+// applyTo returns a copy of a member's info, updated with the fields that are set in the request.
 func (r Heartbeat) applyTo(in info, maxBytes int) info {
 	set := func(field *groupmeta.NullString, value *string) {
 		if value != nil {

@@ -103,8 +103,8 @@ func (g *Group) checkRoom(id string, instance *string) *Failure {
 	return nil
 }
 
-// checkInfo checks whether a member may get this id and info. They must fit in its records and in the node's
-// memory. The member may be new.
+// checkInfo checks whether a member may get this id and info. Both must fit in the member's records and in the node's memory. The
+// member need not be in the group yet.
 func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 	value, err := next.AppendTo(nil, 0)
 	if err != nil || len(value) > g.s.MaxBatchBytes || state.TooLong(id) || hasLongString(next) {
@@ -117,7 +117,8 @@ func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 	return g.s.checkGrowth(kind.Refusal{Group: g.id, Client: kind.Client{ID: next.ClientID, Host: next.ClientHost}, Bytes: growth}, 1)
 }
 
-// checkGrowth checks whether some members may grow by r.Bytes together. If not, it reports the refusal.
+// checkGrowth checks whether the memory of some members may grow by r.Bytes in total. If not, it emits r as an effect and returns
+// a failure.
 func (s *Step) checkGrowth(r kind.Refusal, members int) *Failure {
 	r.Used = s.UsedMemberBytes()
 	if kind.Exceeds(r, members, s.MaxMemberBytes) {

@@ -137,8 +137,9 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, mayAssignData bool) 
 	return mb, claimed, ""
 }
 
-// needsUserData reports whether a member may depend on the user data in its assignment, which a consumer group cannot
-// provide. A leader that uses librdkafka copies each member's own data into the assignment, whatever the assignor is.
+// needsUserData reports whether a member may depend on the user data in its assignment, which a consumer group cannot provide. A
+// mere copy of the member's own data does not count for the assignors range and roundrobin: a librdkafka leader copies that data
+// into each assignment, whatever the assignor is.
 func needsUserData(assignor string, subscribed, assigned []byte) bool {
 	switch assignor {
 	case "cooperative-sticky", "sticky":

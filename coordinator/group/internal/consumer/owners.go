@@ -1,7 +1,7 @@
 package consumer
 
-// owners counts the members that have a partition. That is at most one member, unless a classic assignor gave the
-// partition to several. So most partitions need only one bit.
+// owners counts for each partition how many members own it. A partition has at most one owner, unless a classic assignor gave it
+// to several members. So most partitions need only one bit.
 type owners struct {
 	bits  map[partition]uint64 // for 64 partitions each, by the first of them
 	extra map[partition]int    // the owners after the first one

@@ -15,7 +15,7 @@ const (
 	unreleased                    // it waits for partitions that other members still have, or for their offsets
 )
 
-// isKnown is false for a state that a later version of Kafka has written.
+// isKnown reports whether s is one of the states that kcoord knows. A later version of Kafka may have written another one.
 func (s memberState) isKnown() bool { return s >= settled && s <= unreleased }
 
 // current is a member's current assignment.
@@ -120,7 +120,7 @@ func (g *Group) withhold(mb *member) {
 	}
 }
 
-// awaitsPartition reports whether another member has a partition of this member's target.
+// awaitsPartition reports whether a partition in mb's target assignment is still owned by another member.
 func (g *Group) awaitsPartition(mb *member) bool {
 	return slices.ContainsFunc(holdingsOf(mb.target), func(h holding) bool {
 		return g.owners.has(h.partition) && !mb.assigned.has(h.partition)

@@ -27,13 +27,13 @@ type Step struct {
 	Out            Output
 	// Catalog returns the cluster's topics, or nil. Two calls in one step may return different catalogs.
 	Catalog func() *Catalog
-	// UsedMemberBytes returns the memory of the members of the whole node, as it was before the step.
+	// UsedMemberBytes returns how many bytes of memory all group members on this node took before the step.
 	UsedMemberBytes func() int
 	// WasRestored reports whether a restore, a recovery or a downgrade has ever removed records from the log.
 	WasRestored func() bool
 	// OffsetsWait reports whether kcoord currently withholds a group's offsets from its consumers.
 	OffsetsWait func(group string) bool
-	// SessionGrace is added to the sessions that RestartTimers starts.
+	// SessionGrace is extra time by which RestartTimers extends each session that it starts.
 	SessionGrace time.Duration
 
 	// IsDraining is true while kcoord removes the members to give the group back to the broker. The group does not become a

@@ -101,7 +101,8 @@ func (g *Group) noticeTopics(cat *Catalog) {
 type regexRefresh struct {
 	askedAt    time.Time // zero if no answer is outstanding
 	resolvedAt time.Time
-	// attempts is empty after a load, because catalogs of different processes cannot be compared.
+	// attempts is empty after the group is loaded. Each attempt has the version of a catalog, and such versions cannot be
+	// compared across processes.
 	attempts map[string]attempt // by expression
 	oldest   int64              // the lowest version in attempts
 }
@@ -143,8 +144,8 @@ func (g *Group) isRecent(at time.Time, d time.Duration) bool {
 	return !g.s.Now.Before(at) && g.s.Now.Before(at.Add(d))
 }
 
-// checkSpeed refuses a regular expression that was too slow to be resolved even once. Its member would never get a
-// partition, and would not learn why.
+// checkSpeed refuses a regular expression that has never been resolved, because matching it took too long. Otherwise a member
+// that subscribes with it would never get a partition, and would not learn why.
 func (g *Group) checkSpeed(regex string) *Failure {
 	if _, isResolved := g.resolved[regex]; isResolved || !g.regexes.attempts[regex].isTooSlow {
 		return nil

@@ -1,12 +1,13 @@
-// Package brokertxns verifies the writes of transaction version 1 whose id the broker owns. With
-// transaction.partition.verification.enable=false, a late write would open a transaction that never ends.
+// Package brokertxns verifies the writes of producers that use transaction version 1, if the broker owns their transactional id.
+// With transaction.partition.verification.enable=false, a late write would otherwise open a transaction that never ends.
 //
-// The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds, and
-// when it ends its transaction. It asks the broker's coordinator only about other writes, with the request that a broker
-// would send. Only that coordinator's answer refuses a write: Kafka, too, continues an open transaction without it.
+// The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds, and when
+// the producer ends its transaction. The Verifier asks the broker's coordinator only about writes that it has not seen added, and
+// uses the request that a broker would send. It refuses a write only if that coordinator says so. If the coordinator does not
+// answer, the write is allowed, because Kafka, too, continues an open transaction without its coordinator.
 //
-// A write can also be late on its way from kcoord to the broker. So the Verifier counts the writes in flight, and tells the id's
-// shard if one may arrive after the end of its transaction.
+// A write can also be delayed on its way from kcoord to the broker. So the Verifier counts the writes in flight, and tells the
+// id's shard if one may arrive after the end of its transaction.
 package brokertxns
 
 import (
@@ -76,8 +77,8 @@ func New(o Options) *Verifier {
 	return &Verifier{o: o, seed: maphash.MakeSeed(), byID: map[uint64]*transaction{}}
 }
 
-// Check takes each request that is about to reach the broker, and calls reply with its error code. It does not block. A write with
-// ReportsEnd counts as in flight, unless it is refused.
+// Check must see each request before the request goes to the broker. It calls reply with an error code, which is 0 if the request
+// may go on. Check does not block. If a write has ReportsEnd set and is not refused, it then counts as in flight.
 func (v *Verifier) Check(ctx context.Context, r txn.Pass, reply func(code int16)) {
 	id, targets := maphash.String(v.seed, r.TransactionalID), v.targetsOf(r)
 	t, needsCheck := v.follow(id, r, targets)

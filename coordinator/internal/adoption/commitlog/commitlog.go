@@ -18,10 +18,11 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// keepFor is how long a partition's commits stay in memory after their latest use. They include all groups of the broker.
+// keepFor is how long the commits that were read from a partition stay in memory after their latest use. They include the commits
+// of all of the broker's groups in that partition.
 const keepFor = time.Minute
 
-// maxStall is how long after its latest progress an interrupted read still counts as advancing.
+// maxStall is the time without progress after which an interrupted read no longer counts as advancing.
 const maxStall = 30 * time.Second
 
 // ErrStillReading means that the context ended while the read was still making progress. Another call continues the read.
@@ -42,8 +43,8 @@ type Log struct {
 	brokers    topiclog.Brokers
 	topic      atomic.Pointer[topiclog.Topic]
 	partitions sync.Map // by number: a *partition
-	// advancedAt is when an interrupted read last made progress. It covers all partitions, because a caller may spend all
-	// its time on some of them before it gets to the others.
+	// advancedAt is when an interrupted read last made progress. All partitions share this one value, because a caller may spend
+	// all its time on some partitions before it gets to the others.
 	advancedAt atomic.Pointer[time.Time]
 }
 
@@ -62,7 +63,8 @@ type position struct {
 // New returns a log. It sends no request yet.
 func New(brokers topiclog.Brokers) *Log { return &Log{brokers: brokers} }
 
-// Latest returns the latest commit of a group. If the context ends, the next call continues to read.
+// Latest returns the latest commit of a group. If the context ends before the log is read to its end, the next call continues
+// that read.
 func (l *Log) Latest(ctx context.Context, group string) (Commit, error) {
 	c, err := l.find(ctx, group, func(time.Time) bool { return false })
 	if err != nil && hasEnded(ctx) && l.isAdvancing() {

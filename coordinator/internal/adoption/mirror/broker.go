@@ -33,7 +33,8 @@ type unanswered struct{ error }
 
 func (u unanswered) Unwrap() error { return u.error }
 
-// unknownTopic is the error for an offset whose topic the broker does not have. It may be deleted, or the broker may lag.
+// unknownTopic is the error for an offset whose topic the broker does not have. The topic may have been deleted, or the broker
+// may lag.
 type unknownTopic struct{ topic string }
 
 func (u unknownTopic) Unwrap() error { return kerr.UnknownTopicOrPartition }
@@ -121,7 +122,7 @@ func isDenied(err error) bool {
 	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
-// fetch sets the broker's offsets, or the error, of each round.
+// fetch asks the broker for the offsets of each round's group. It stores the offsets or the error in the round.
 func (b *broker) fetch(ctx context.Context, rounds []*round) {
 	fetched, _ := cluster.FetchOffsets(ctx, b, idsOf(rounds), cluster.IgnorePending) // each entry has its error
 	for i, r := range rounds {

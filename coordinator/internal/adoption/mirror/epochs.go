@@ -14,7 +14,7 @@ const (
 	maxBatchVisits = 32
 )
 
-// missingEpochs returns by how much the round should raise the broker's group epoch.
+// missingEpochs returns the number of epochs that this round should add to the group's epoch at the broker.
 func (r *round) missingEpochs() int {
 	if r.form == undescribed || r.lacksConsumers || r.purpose != update && r.purpose != flush {
 		return 0

@@ -32,7 +32,8 @@ func (r *round) lateWrite(now time.Time) error {
 	return LateWrite{max(time.UnixMilli(r.note.unanswered).Add(lateWrites).Sub(now), 0) + time.Second}
 }
 
-// flush writes all offsets, and succeeds only if the broker then shows exactly these.
+// flush writes all of the group's offsets to the broker and reads them back. It succeeds only if the broker then has exactly
+// these offsets.
 func (r *round) flush(ctx context.Context, now time.Time) error {
 	if err := cmp.Or(r.describeErr, r.lateWrite(now)); err != nil {
 		return err
@@ -97,8 +98,8 @@ func metadataLength(o cluster.Offset) (units int) {
 	return units
 }
 
-// checkMetadata fails if the broker would refuse the metadata of an offset. It asks for the limit each time, because the
-// operator raises it after a refusal.
+// checkMetadata fails if the broker would refuse the metadata of an offset as too large. It asks the broker for the limit on
+// every call, because the operator may have raised the limit after a refusal.
 func (r *round) checkMetadata(ctx context.Context) error {
 	longest := longestMetadata(r.Offsets)
 	if longest.Metadata == "" {
@@ -149,7 +150,8 @@ func (m missingRight) Error() string {
 	return "kcoord's account lacks the right " + m.right + ": run kcoord check, which shows how to grant it"
 }
 
-// checkTopics fails unless the group's coordinator has the topics to which the offsets belong, and the account may commit to them.
+// checkTopics checks the topics of the group's offsets. The broker that coordinates the group must know each topic, and kcoord's
+// account must have the right to commit offsets for it.
 func (r *round) checkTopics(ctx context.Context) error {
 	req, last := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}, map[string]int32{}
 	for i, o := range r.Offsets {

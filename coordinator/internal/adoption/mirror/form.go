@@ -23,8 +23,8 @@ const (
 	// classic is a classic group that had members. All offsets expire one retention time after the last member has left,
 	// even those that were just committed.
 	classic
-	// consumer is a group of KIP-848. Its offsets expire like those of a simple group. It tells an unknown member to join
-	// again. All other forms answer GROUP_ID_NOT_FOUND, which ends the client.
+	// consumer is a group of KIP-848. Its offsets expire like those of a simple group. In this form, the broker tells an unknown
+	// member to join again. In all other forms, it answers GROUP_ID_NOT_FOUND, which is fatal for the client.
 	consumer
 )
 
@@ -73,8 +73,9 @@ func formOf(p cluster.Presence) form {
 	return classic
 }
 
-// visits returns the steps that make the broker's group a consumer group if kcoord's is one, and otherwise a simple
-// group. The offsets stay. A classic group becomes simple only by way of a consumer group.
+// visits returns the steps that change the form of the group at the broker. The target is a consumer group if kcoord's group is a
+// consumer group, and otherwise a simple group. The offsets are kept. To become simple, a classic group must first become a
+// consumer group.
 func (r *round) visits() (steps []func(context.Context) error) {
 	if r.form == undescribed || r.lacksConsumers {
 		return nil

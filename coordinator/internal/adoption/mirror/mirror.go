@@ -103,7 +103,8 @@ type Status struct {
 	Problem string        // describes the bypass or the latest error
 }
 
-// Stats describes the mirror of all groups. Age, Backlog and Stalled do not include bypassed groups.
+// Stats describes the mirror of all groups. Age, Backlog and Stalled do not include bypassed groups, which are those that a
+// client uses directly at the broker.
 type Stats struct {
 	Enabled  bool
 	Age      time.Duration // of the oldest change that may be missing at the broker
@@ -116,7 +117,7 @@ type Stats struct {
 	Stalled time.Duration
 }
 
-// Mirror is the mirror of one node. Its methods are safe for concurrent use.
+// Mirror copies the committed offsets of one node's groups to the brokers. Its methods are safe for concurrent use.
 type Mirror struct {
 	store       Store
 	own, shared sources // see runNow

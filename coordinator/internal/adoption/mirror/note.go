@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/codec/varint"
 )
 
-// find returns the entry of a list for the partition of o. All lists of offsets in this package are sorted.
+// find returns the element of list that has the same partition as o. It relies on the order: all lists of offsets in this package
+// are sorted.
 func find(list []cluster.Offset, o cluster.Offset) (cluster.Offset, bool) {
 	if i, ok := slices.BinarySearchFunc(list, o, cluster.ByPartition); ok {
 		return list[i], true
@@ -17,7 +18,7 @@ func find(list []cluster.Offset, o cluster.Offset) (cluster.Offset, bool) {
 	return cluster.Offset{}, false
 }
 
-// contains reports whether a list has the same offset for the partition of o. It ignores leader epoch and metadata.
+// contains reports whether list has an element with the same partition and offset as o. It ignores leader epoch and metadata.
 func contains(list []cluster.Offset, o cluster.Offset) bool {
 	found, ok := find(list, o)
 	return ok && found.Offset == o.Offset
@@ -115,7 +116,7 @@ func (n note) encode() []byte {
 	return binary.AppendVarint(appendOffsets(binary.AppendVarint(b, isBypassed), n.atBypass), n.written)
 }
 
-// appendOffsets writes a topic's name only for its first partition.
+// appendOffsets appends the encoded offsets to b. It writes each topic's name only once, with the topic's first partition.
 func appendOffsets(b []byte, offsets []cluster.Offset) []byte {
 	b = binary.AppendVarint(b, int64(len(offsets)))
 	topic := ""

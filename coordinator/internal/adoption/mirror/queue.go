@@ -251,7 +251,7 @@ func (q *queue) setOnTime(l *list, until time.Time) {
 	l.onTime = until
 }
 
-// failingFor returns how long the rounds of a group have kept failing.
+// failingFor returns for how long the attempts to mirror a group have kept failing.
 func (q *queue) failingFor(group string) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -37,7 +37,7 @@ type outcome struct {
 	groups, done, failed int
 }
 
-// timeAt returns how much time a rate allows for the batch.
+// timeAt returns how long the batch should take at the given rate: its cost divided by the rate.
 func (o outcome) timeAt(rate int) time.Duration {
 	return time.Duration(o.cost / float64(max(rate, 1)) * float64(time.Second))
 }

@@ -187,7 +187,7 @@ func (r *round) isBelowOwn(o cluster.Offset) bool {
 	return hasOwn && o.Offset < own.Offset
 }
 
-// mirror makes the broker's offsets equal to kcoord's, unless the group is bypassed.
+// mirror makes the broker's offsets equal to kcoord's, unless another client uses the group directly at the broker (a bypass).
 func (r *round) mirror(ctx context.Context) error {
 	if err := r.findBypass(); err != nil {
 		return err
@@ -311,7 +311,8 @@ func (r *round) writeOffsets(ctx context.Context, offsets []cluster.Offset, earl
 	return err
 }
 
-// delete deletes the copies of offsets that kcoord no longer has, or the copy of a deleted group.
+// delete deletes the broker's copies of offsets that kcoord no longer has. If kcoord no longer has the group, it deletes the
+// whole group at the broker.
 func (r *round) delete(ctx context.Context, stale []cluster.Offset) (err error) {
 	gone := stale
 	if r.Exists {
@@ -327,7 +328,7 @@ func (r *round) delete(ctx context.Context, stale []cluster.Offset) (err error) 
 	return nil
 }
 
-// without returns the offsets whose partitions are not in another list.
+// without returns the elements of offsets whose partitions do not appear in others.
 func without(offsets, others []cluster.Offset) (rest []cluster.Offset) {
 	for _, o := range offsets {
 		if _, ok := find(others, o); !ok {

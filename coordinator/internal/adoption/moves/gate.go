@@ -19,7 +19,8 @@ type gate struct {
 
 func newGate() *gate { return &gate{entry: make(chan struct{}, 1), running: &sync.WaitGroup{}} }
 
-// begin waits until no work of the other kind runs, or for maxGateWait.
+// begin admits work on idle groups (if areIdle is set) or on groups in use. It first waits until the work of the other kind has
+// ended, but at most for maxGateWait.
 func (g *gate) begin(areIdle bool) (end func()) {
 	g.entry <- struct{}{}
 	defer func() { <-g.entry }()

@@ -39,7 +39,7 @@ func (m *Groups) brokerOf(id string) cluster.RequestorFunc {
 	}
 }
 
-// check returns the error for a code of the broker, unless it is one of the expected ones.
+// check converts an error code from the broker to an error. It returns nil if the code is 0 or one of the expected errors.
 func check(code int16, expected ...*kerr.Error) error {
 	if code == 0 || slices.Contains(expected, kerr.TypedErrorForCode(code)) {
 		return nil
@@ -133,7 +133,7 @@ func (m *Groups) removeMembers(ctx context.Context, id string) error {
 	return check(resp.ErrorCode, kerr.UnknownMemberID) // a member that is gone already is no problem
 }
 
-// transactionalIDs returns the ids under which the brokers know some producers.
+// transactionalIDs asks the brokers for the transactional ids of the given producer ids.
 func (m *Groups) transactionalIDs(ctx context.Context, producers []int64) (ids []string, err error) {
 	if len(producers) == 0 {
 		return nil, nil

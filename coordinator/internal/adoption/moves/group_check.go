@@ -135,7 +135,8 @@ func sameMembers(described cluster.Presence, taken group.Taken) bool {
 	return slices.Equal(logged, shown)
 }
 
-// checkVersion fails if the finalized metadata.version would lose the instance ids of a classic group. written may be nil.
+// checkVersion fails if the records of the finalized metadata.version cannot store the instance ids of a classic group. The
+// argument written may be nil.
 func (m *Groups) checkVersion(written *state.Classic) error {
 	if written == nil {
 		return nil

@@ -301,7 +301,8 @@ func (m *Groups) hindrance(move ownership.Move) string {
 	return ""
 }
 
-// flush is the phase that writes the last offsets to the broker. They cannot change, because requests wait.
+// flush is the phase that writes the group's final offsets to the broker. The offsets cannot change meanwhile, because the
+// group's requests are held back.
 func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
 	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
 	if err != nil {
@@ -334,7 +335,7 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	return ownership.Move{Phase: deleting, Serves: ownership.Nobody}, nil
 }
 
-// retryMirror repeats a call until ctx ends, unless its error will last.
+// retryMirror calls try until it succeeds, ctx ends, or mirror.IsLasting reports that the error will persist.
 func retryMirror(ctx context.Context, id string, try func(context.Context, string) error) error {
 	var previous error
 	backoff := wait.Backoff{Pause: 20 * time.Millisecond, Max: time.Second}

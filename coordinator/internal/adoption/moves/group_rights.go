@@ -28,7 +28,8 @@ func topicsOf(records *state.Group, taken group.Taken) []string {
 		if taken.ProtocolType != "consumer" || len(mb.ProtocolMetadata) < 2 {
 			continue
 		}
-		// All versions begin with the fields of version 0, and clients disagree about the later ones.
+		// Decode the subscription as version 0. All versions begin with its fields, and clients disagree about the fields that
+		// follow.
 		if subscription.ReadFrom(slices.Concat([]byte{0, 0}, mb.ProtocolMetadata[2:])) == nil {
 			for _, topic := range subscription.Topics {
 				topics[topic] = true

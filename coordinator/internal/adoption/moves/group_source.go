@@ -48,7 +48,8 @@ func newSource(reader *topiclog.Reader, ids []string) *source {
 	return s
 }
 
-// catchUp applies the records that the broker has written before the call. Concurrent calls share a read that began after them.
+// catchUp applies the records that the broker has written before the call. Concurrent calls can share one read of the log, but
+// only a read that began after they were made.
 func (s *source) catchUp(ctx context.Context) error {
 	earlier := s.begun.Load()
 	if err := s.reading.Acquire(ctx, 1); err != nil {
@@ -109,8 +110,9 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 	return nil
 }
 
-// dropFormerType deletes the records from before a group became classic. Kafka does not always write their tombstones when a classic
-// member joins an empty group of another type. When it reads its log, the record of a classic group replaces any other group.
+// dropFormerType deletes the records of the type that a group had before it became a classic group. Kafka does not always write
+// tombstones for them when a classic member joins an empty group of another type. Instead, when Kafka reads its log, the record
+// of a classic group replaces a group of any other type.
 func (s *source) dropFormerType(id string, at storage.Offset) {
 	if g := s.groups.Group(id); g != nil {
 		g.Others(func(r state.Record) {
@@ -125,7 +127,7 @@ func (s *source) producers(id string) []int64 {
 	return slices.Compact(slices.Sorted(maps.Values(s.writers[id])))
 }
 
-// forget frees a group that is no longer wanted.
+// forget removes a group from the source's memory when it is no longer needed.
 func (s *source) forget(id string) {
 	delete(s.writers, id)
 	s.groups.Evict(id)

@@ -27,8 +27,8 @@ const (
 	// Take works on up to partitionsAtOnce partitions of __consumer_offsets concurrently. In each partition, it moves either one
 	// group that is in use, or a batch of up to idleAtOnce idle groups.
 	partitionsAtOnce, idleAtOnce = cluster.FewCallers, 32
-	// patience is how long a take waits for a rebalance, a transaction or a member's heartbeat. It is longer than the
-	// longest heartbeat interval that Kafka's defaults allow.
+	// patience is how long Take waits for a rebalance, a transaction or a member's heartbeat. It is longer than the longest
+	// heartbeat interval that Kafka's defaults allow.
 	patience = 20 * time.Second
 	// idleAfter is the time without requests after which a group counts as idle.
 	idleAfter = time.Minute
@@ -83,7 +83,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 	})
 }
 
-// inspect returns what kcoord has seen of a broker's group. It fails if the group cannot be taken.
+// inspect returns what kcoord has seen of a group that the broker owns. It fails if kcoord cannot take over the group.
 func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, error) {
 	if !m.Owners.Covers(groupName(id)) {
 		return ownership.Status{}, errNotAtBroker

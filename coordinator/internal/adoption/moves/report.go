@@ -25,7 +25,8 @@ type Report struct {
 	Type    string // classic, consumer, share or streams
 	Members int
 	Offsets int
-	// Stays means that the group stays at the broker, and that the command at most turns its member check on or off.
+	// Stays means that the group stays at the broker. The command then changes nothing, except that it may turn the group's
+	// member check on or off.
 	Stays bool
 	// HasChangedGuard means that the command has turned the group's member check on or off.
 	HasChangedGuard bool

@@ -25,8 +25,8 @@ import (
 const (
 	// initTimeout limits the wait for the broker to abort an open transaction.
 	initTimeout = 10 * time.Second
-	// lateFor is how long a request without an answer may still arrive. Linux retransmits the data of a closed connection
-	// for about 100 seconds.
+	// lateFor is how long an unanswered request may still reach the broker. Linux retransmits the data of a closed connection for
+	// about 100 seconds.
 	lateFor = 2 * time.Minute
 )
 
@@ -207,8 +207,8 @@ func explainTxn(err error, right string) error {
 	return fmt.Errorf("asking the broker: %w", err)
 }
 
-// checkTopics fails if the producer has written to a topic that kcoord's account may not describe. After a take, its
-// records for that topic would be refused.
+// checkTopics fails if the producer has written to a topic that kcoord's account may not describe. If kcoord took over the
+// transactional id, the producer's records for that topic would be refused.
 func (m *Txns) checkTopics(ctx context.Context, id string) error {
 	notes, err := m.note(txn.NoteMove{TransactionalID: id})
 	if err != nil {
@@ -231,8 +231,8 @@ func (m *Txns) checkTopics(ctx context.Context, id string) error {
 	return nil
 }
 
-// checkCluster fails unless kcoord can run transactions on the brokers. A success is valid for a few seconds, because many
-// ids move at the same time.
+// checkCluster fails unless kcoord can run transactions on the brokers. It caches a success for a few seconds, because many
+// transactional ids move at the same time.
 func (m *Txns) checkCluster(ctx context.Context) error {
 	if at := m.checkedAt.Load(); at != nil && time.Since(*at) < retryAfter {
 		return nil
@@ -286,7 +286,7 @@ func (m *Txns) checkVerification(ctx context.Context) error {
 	return nil
 }
 
-// checkGiveBack fails if the broker could not serve the producer.
+// checkGiveBack fails if the broker would be unable to serve the producer after kcoord has given its transactional id back.
 func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsProducer bool) error {
 	if found, err := m.Owners.Cluster.Locate(ctx, entity.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
 		const setting = "transaction.max.timeout.ms"

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// dueWait limits how long a producer's response waits for the checks of a move, and then for the move.
+	// dueWait limits how long the response to a producer is delayed by a change of owner (a move). The limit applies once to the
+	// checks before the move, and once more to the move itself.
 	dueWait = 3 * time.Second
 	// markerPoll is short, because a producer waits.
 	markerPoll = 5 * time.Millisecond

@@ -12,7 +12,8 @@ const (
 	// retryAfter is the pause between a failed attempt of a pending move and the next attempt. Without it, the move would slow
 	// down each transaction.
 	retryAfter = 10 * time.Second
-	// clientRetry is the time in which a producer repeats a failed request. A later request counts as a new one.
+	// clientRetry is the time within which a producer is expected to retry a failed request. A later request counts as a new one,
+	// not as a retry.
 	clientRetry = time.Minute
 )
 

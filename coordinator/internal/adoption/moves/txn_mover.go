@@ -345,7 +345,8 @@ func (v *txnMove) checkNoBypass(f txnFacts) error {
 	return err
 }
 
-// moveProblem is the error for ownership.Move.Problem. A move stores only the text, so equal texts are the same error.
+// moveProblem turns the text in ownership.Move.Problem into an error. Only the text is stored, so two errors with the same text
+// are equal.
 type moveProblem string
 
 func (p moveProblem) Error() string { return string(p) }

@@ -42,7 +42,7 @@ type Retirement struct {
 
 var errRetiresOpen = errors.New("its transaction is open: wait until it has ended, or see `kcoord txns describe`")
 
-// Retire retires ids, and reports each of them. If ctx ends, it begins with no further id.
+// Retire retires the given ids, and calls report for each of them. If ctx ends, it skips the ids that it has not started on.
 func (m *Txns) Retire(ctx context.Context, ids []string, c RetireCommand, report func(Retirement)) error {
 	var mu sync.Mutex
 	return each(ctx, ids, txnsAtOnce, func(ctx context.Context, id string) error {

@@ -191,7 +191,8 @@ func (w *Owners) Moves() (all []ownership.Moving) {
 	return all
 }
 
-// launch starts to drive a new move, or the logged one if first is nil.
+// launch starts to run a change of owner in the background. The argument first is the new move. If it is nil, launch resumes the
+// move that is already in the log.
 func (w *Owners) launch(name entity.Name, first *ownership.Move, progress Progress) (*run, error) {
 	d := &w.driver
 	d.mu.Lock()

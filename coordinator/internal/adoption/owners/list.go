@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// listTimeout limits a question to all brokers, because a client waits.
+// listTimeout is the timeout for asking all brokers for their lists. It is short, because a client is waiting.
 const listTimeout = 500 * time.Millisecond
 
 // list asks all brokers for their groups or transactional ids. It is used if the cluster lacks the internal topic. Kafka then has

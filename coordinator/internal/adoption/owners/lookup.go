@@ -218,8 +218,8 @@ func (l *lookup) take(q *queue) (batch []query) {
 	return batch
 }
 
-// locate passes each query to the queue of its coordinator. It does not ask for coordinators while the brokers lack their
-// internal topic: they would try to create it, which takes time and may never succeed.
+// locate passes each query to the queue of its coordinator. It does not ask for coordinators while the brokers' internal topic
+// does not exist. The request would make the brokers try to create the topic, which takes time and may never succeed.
 func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error {
 	if !l.hasTopic {
 		_, live, err := l.cluster.Topic(ctx, entity.Topic(l.kind))

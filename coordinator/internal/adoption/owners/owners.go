@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// maxHold limits how long a request waits for a move. It is below the shortest session timeout of Kafka's defaults.
+	// maxHold limits how long a request waits for a change of owner. It is shorter than all of Kafka's default session timeouts.
 	maxHold = 5 * time.Second
 	// maxID is the length of the longest id that a record can hold.
 	maxID = 1<<15 - 1
@@ -47,7 +47,7 @@ type Options struct {
 	Shards Shards
 	// NoteMoves is upgrade.Versions.NoteMoves.
 	NoteMoves func() error
-	// Connect opens connections to the brokers. If it is nil, kcoord owns all names.
+	// Connect opens connections to the brokers. If it is nil, kcoord owns all groups and transactional ids.
 	Connect func() (s cluster.Sender, disconnect func())
 	// LogHasOffsets reports whether the broker's log may contain offsets of a group, although the broker's coordinator does not
 	// find the group. The answer covers all commits that the broker had acknowledged before the time in the argument since.
@@ -57,7 +57,7 @@ type Options struct {
 
 // Owners finds out whether kcoord or the broker owns a group or transactional id, and changes that owner.
 type Owners struct {
-	// Cluster reaches the brokers. It is nil if kcoord owns all names.
+	// Cluster is the client for the brokers. It is nil if kcoord owns all groups and transactional ids.
 	Cluster *cluster.Client
 
 	o       Options
@@ -91,7 +91,7 @@ func New(o Options) *Owners {
 	return w
 }
 
-// Close ends all waits and moves. The next start resumes the moves.
+// Close ends all waits, and interrupts all changes of owner (moves). The next start resumes the moves.
 func (w *Owners) Close() {
 	w.driver.mu.Lock()
 	defer w.driver.mu.Unlock()
@@ -205,7 +205,7 @@ func (w *Owners) learn(name entity.Name, a ownership.Answer) error {
 	return w.o.Shards.Offer(name, ownership.Learn{Name: name, Answer: a}, func(any, error) {})
 }
 
-// ask sends a request to the shard of a name, and waits for the response.
+// ask sends a request to the shard of a group or transactional id, and waits for the response.
 func (w *Owners) ask(ctx context.Context, name entity.Name, req ownership.Request) (any, error) {
 	return w.askUntil(ctx, time.Now().Add(maxHold), name, req)
 }
@@ -258,8 +258,8 @@ func (w *Owners) owner(ctx context.Context, deadline time.Time, q ownership.Ques
 	return a, err
 }
 
-// Owners answers several questions at the same time, so that they share the requests to the brokers. The owner is
-// Nobody if a question has failed.
+// Owners looks up the owners of several groups or transactional ids concurrently, so that the lookups share their requests to the
+// brokers. If a lookup fails, the owner in its answer is Nobody.
 func (w *Owners) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
 	deadline := time.Now().Add(maxHold)
 	answers := make([]ownership.Answer, len(questions))
@@ -305,7 +305,7 @@ func (w *Owners) EachRecord(kind entity.Kind, visit func(id, label string)) (err
 	return err
 }
 
-// Parse visits the id and the label of each key with a prefix.
+// Parse calls visit with the id and the label of each key that begins with prefix.
 func (k Keys) Parse(prefix string, visit func(id, label string)) error {
 	return k(prefix, func(key []byte) {
 		if id, label, ok := ownership.ParseKey(key); ok {

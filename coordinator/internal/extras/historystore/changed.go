@@ -37,8 +37,8 @@ func (l *changeLog) add(name entity.Name) {
 	}
 }
 
-// since returns the groups of the events from a number on, and the number of the next event. isKnown is false if the log does not
-// reach back that far.
+// since returns the group id of each event from the given event number on. It also returns the number of the next event. isKnown
+// is false if the log does not reach back to the given number.
 func (l *changeLog) since(number int64) (ids []string, next int64, isKnown bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,7 +22,7 @@ var allStreams = []history.Stream{history.Deletions, history.Events, minorEvents
 
 func hasSamples(s history.Stream) bool { return s == recentSamples || s == olderSamples }
 
-// hasChunks is false for the streams whose records are single events.
+// hasChunks reports whether a stream is stored in chunks. In the other streams, each record is a single event.
 func hasChunks(s history.Stream) bool { return s != history.Events && s != history.Deletions }
 
 // The formats of a chunk.
@@ -32,9 +32,10 @@ const (
 )
 
 const (
-	// fullChunk is the size of a body at which the next chunk begins.
+	// fullChunk is the size at which a chunk's body counts as full, so that a new chunk begins.
 	fullChunk = 32 << 10
-	// maxBody limits what a damaged chunk can allocate. Larger bodies are not compressed.
+	// maxBody limits the memory for decompressing a chunk, because the chunk may be damaged. So larger bodies are stored
+	// uncompressed.
 	maxBody = 16 << 20
 )
 

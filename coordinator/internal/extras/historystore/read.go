@@ -43,7 +43,8 @@ func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Quer
 	return append(append(events, dismissals...), current...), err
 }
 
-// Txn is like Group, for a transactional id in the shards from <= number < to. The query applies to each shard.
+// Txn is like Group, but for a transactional id. It reads the shards whose numbers are in the range [from, to), and applies the
+// query to each shard separately.
 func (k *Keeper) Txn(ctx context.Context, from, to int, id string, q history.Query) ([]history.Event, error) {
 	return k.readAll(ctx, k.stores[len(k.groups):][from:to], entity.Name{Kind: entity.Txn, ID: id}, q)
 }
@@ -124,7 +125,8 @@ func (r *reading) add(rec record) {
 	}
 }
 
-// skipUntil leaves out all entries up to a time. A read must not return a sample from before an event that it has dropped.
+// skipUntil makes the read leave out all entries at or before t. Once a read has dropped an event, it must not return samples
+// that are older than this event.
 func (r *reading) skipUntil(t time.Time) {
 	if !t.Before(r.Since) {
 		r.Since = t.Add(time.Millisecond)

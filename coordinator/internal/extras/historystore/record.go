@@ -18,8 +18,8 @@ func recentKey(name entity.Name) history.Key {
 	return history.Key{Stream: recentSamples, Name: name, At: time.UnixMilli(0).UTC()}
 }
 
-// diskSize estimates what a record with so many bytes of key and value takes on disk. The log and the key table both
-// have a copy.
+// diskSize estimates the size of a record on disk from the combined size of its key and value. The log and the key table each
+// store a copy.
 func diskSize(bytes int) int64 {
 	const overhead = 100
 	return int64(2*bytes + overhead)
@@ -37,8 +37,8 @@ func sizeOf(records []record) (size int64) {
 	return size
 }
 
-// header returns the record's chunk. A single event, or a chunk that this release cannot read, counts as one entry at the
-// time of its key. Then the second result is false.
+// header returns the record's chunk. If the record is a single event, or a chunk that this release cannot read, isChunk is false.
+// The result then describes one entry, with the time from the record's key.
 func (r *record) header() (c chunk, isChunk bool) {
 	if hasChunks(r.Stream) {
 		if c, ok := parseChunk(r.value); ok {

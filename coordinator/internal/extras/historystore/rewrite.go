@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// minPacked is the number of events below which a chunk saves nothing.
+	// minPacked is the smallest number of events for which packing them into a chunk saves space.
 	minPacked = 8
 	// settleTime is the age, in milliseconds, after which an event's record is final. Until then, the state machine may overwrite
 	// the record if the event repeats.
@@ -69,7 +69,7 @@ func portion(n int, excess, size int64) int {
 	return max(int(int64(n)*min(max(excess, size/8), size/2)/size), 1)
 }
 
-// excessEvents returns how many of the oldest events exceed maxEventBytes.
+// excessEvents returns how many of the oldest events must be dropped so that the others fit in maxEventBytes.
 func excessEvents(events []event) int {
 	size := 0
 	for i, e := range slices.Backward(events) {

@@ -71,7 +71,8 @@ func putAll(ctx context.Context, stores []*store, records []history.Record) erro
 	return nil
 }
 
-// load visits the durable records of a name in some streams. The value is valid only during visit.
+// load visits the durable records that a group or transactional id has in the given streams. A record's value is valid only
+// during the call of visit.
 func (s *store) load(name entity.Name, streams []history.Stream, visit func(record)) error {
 	prefixes := make([][]byte, len(streams))
 	for i, stream := range streams {

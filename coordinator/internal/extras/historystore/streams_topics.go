@@ -53,8 +53,8 @@ func topicRecord(name string, t history.StreamsTopic) history.Record {
 	return history.Record{Key: topicKey(name), Value: value}
 }
 
-// FollowTopics records the changes of internal topics until the context ends. It sends nothing to the brokers. The function
-// catalog may be nil.
+// FollowTopics records changes to the internal topics of Streams applications until the context ends. It sends nothing to the
+// brokers. If catalog is nil, it returns at once.
 func (k *Keeper) FollowTopics(ctx context.Context, catalog func() *group.Catalog) {
 	if catalog == nil || !k.recording.isOn {
 		return

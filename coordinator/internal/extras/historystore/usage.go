@@ -62,7 +62,7 @@ func (u *usage) needsRewrite(l limits) bool {
 	return u.size > l.share || hasExpired || canPack || u.surplus > u.samples/8
 }
 
-// pageSize is how much a scan reads before it pauses, as a size on disk.
+// pageSize is how many bytes a scan reads before it pauses. Records count with their size on disk.
 const pageSize = 1 << 20
 
 var errPageFull = errors.New("the page is full")

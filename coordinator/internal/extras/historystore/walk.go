@@ -43,7 +43,7 @@ func (k *Keeper) keepWalking(ctx context.Context) {
 	}
 }
 
-// awaitWalk waits until the next walk may begin. A lack of space ends the wait early.
+// awaitWalk waits until the next walk through the history may begin. It returns early if disk space becomes short.
 func (k *Keeper) awaitWalk(ctx context.Context) error {
 	const poll = 3 * time.Second
 	left := min(k.config.Load().SampleInterval, time.Minute)

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// ScanWatched visits the records of the stream history.Watched in a shard of groups, including those of all earlier
-// batches. The bytes are valid only during visit.
+// ScanWatched visits the records of the stream history.Watched in a shard of groups. It first waits until all earlier batches are
+// durable, so it sees their records too. The bytes are valid only during visit.
 func (k *Keeper) ScanWatched(ctx context.Context, shard int, visit func(key, value []byte) error) error {
 	if err := awaitDurable(ctx, k.stores[shard]); err != nil {
 		return err

@@ -33,7 +33,8 @@ func isRefusal(err error) bool {
 	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.InvalidGroupID) || errors.Is(err, cluster.ErrUnsupported)
 }
 
-// ask returns an answer for each id, in the same order. The groups of a coordinator share their requests. It does not retry.
+// ask returns an answer for each id in q.ids, in the same order. It combines the groups that have the same coordinator in shared
+// requests. It does not retry.
 func (w *Watcher) ask(ctx context.Context, q question) []answer {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -66,7 +67,7 @@ func (w *Watcher) ask(ctx context.Context, q question) []answer {
 	return answers
 }
 
-// askCoordinator asks one coordinator for the groups with some indexes in q.ids, and sets their answers.
+// askCoordinator asks one coordinator about the groups q.ids[i], for each i in indexes. It stores each result in answers[i].
 func (q question) askCoordinator(ctx context.Context, broker kmsg.Requestor, indexes []int, answers []answer) {
 	var described []int
 	fetched, _ := cluster.FetchOffsets(ctx, broker, q.idsAt(indexes), q.stability) // the entries have the error
@@ -90,7 +91,7 @@ func (q question) idsAt(indexes []int) []string {
 	return ids
 }
 
-// asPolled converts an answer to the form that a poll of all groups returns. The answer must have a presence.
+// asPolled converts an answer to the form that a poll of all groups returns. a.presence must not be nil.
 func (a answer) asPolled(id string) *cluster.Group {
 	g := &cluster.Group{Offsets: a.offsets, Description: a.presence.Description()}
 	g.Group, g.GroupType = id, a.presence.Type

@@ -33,7 +33,7 @@ type note struct {
 	isOverdue bool
 }
 
-// mayHaveWritten reports whether the time of a record fits the request.
+// mayHaveWritten reports whether the note's request may have written a record with the given timestamp.
 func (n *note) mayHaveWritten(at time.Time) bool {
 	const clockSkew = time.Second
 	if n.isOverdue && at.Sub(n.answered) > clockSkew { // the request may have had nothing to delete
@@ -42,7 +42,7 @@ func (n *note) mayHaveWritten(at time.Time) bool {
 	return at.Sub(n.at).Abs() < maxNoteAge
 }
 
-// weight is 1 for a small request, and grows with its memory.
+// weight is a measure of the note's memory. It is 1 for a small request, and grows with the number of offsets.
 func (n *note) weight() int32 { return int32(1 + len(n.Marks)/32) }
 
 // authors remembers the requests that change groups at the broker, and finds the request that has written given records. It is
@@ -141,7 +141,8 @@ func (a *authors) prune(current time.Time) {
 	}
 }
 
-// isAccepted waits for the outcome of a request until a deadline. The note may be nil.
+// isAccepted reports whether the broker has accepted the request that n describes. It waits for the outcome until the deadline.
+// It returns false if n is nil.
 func (a *authors) isAccepted(ctx context.Context, n *note, deadline time.Time) bool {
 	for n != nil {
 		a.mu.Lock()

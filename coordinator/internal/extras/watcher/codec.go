@@ -81,7 +81,7 @@ func (c *codec) flags(all ...*bool) {
 	}
 }
 
-// count handles the number of the items that follow. Each of them takes at least one byte.
+// count writes or reads the number of items in a list, and returns that number. Each item must take at least one byte.
 func (c *codec) count(n int) int {
 	if c.isReading {
 		return c.r.Count()

@@ -18,7 +18,7 @@ type comparison struct {
 	id        string
 	partition *partition
 
-	// These fields are a snapshot of the copy, from the time takenAt.
+	// These fields are a snapshot of the watcher's copy of the group. takenAt is the time of the snapshot.
 	takenAt    millis
 	entries    []entry  // sorted; without negative offsets
 	memberIDs  []string // sorted
@@ -60,8 +60,8 @@ func (s *session) beginComparisons(ids []string) (all []*comparison) {
 	return all
 }
 
-// isKcoords reports whether kcoord has a group. It is also true after kcoord has deleted it, because the broker may still have
-// the mirror's copy.
+// isKcoords reports whether kcoord owns a group. It also returns true if kcoord has deleted the group, because the broker may
+// still have the mirror's copy.
 func (s *session) isKcoords(id string) bool {
 	isOwn, _, err := s.o.Owner(id)
 	if isOwn || err != nil {

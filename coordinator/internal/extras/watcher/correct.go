@@ -8,7 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// correct changes the copy of a group to its coordinator's answer, with events for the differences.
+// correct updates the watcher's copy of a group to match the answer of the group's coordinator. It records the differences as
+// events.
 //
 // REQUIRES: mu held.
 func (s *session) correct(ctx context.Context, c *comparison) {

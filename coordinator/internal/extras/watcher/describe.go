@@ -22,7 +22,8 @@ const (
 	maxDescribed = 20
 	// describePause is the back-off after a failed request.
 	describePause = 5 * time.Second
-	// deniedPause is the back-off after a missing right. Brokers log each denial.
+	// deniedPause is the back-off after a broker has denied a request for lack of a right. It is long, because brokers log each
+	// denial.
 	deniedPause = time.Minute
 )
 

@@ -13,12 +13,13 @@ import (
 const (
 	// factTimeout limits a request to the brokers that is only needed to explain an event.
 	factTimeout = 2 * time.Second
-	// minRetention is assumed if the brokers do not show their retention time.
+	// minRetention applies if the brokers do not show their retention time. Deleted offsets that were idle for at least this long
+	// are then reported as possibly expired.
 	minRetention = time.Hour
 )
 
-// facts is the part of a session that caches the brokers' answers about topics and the retention time. They give offsets their topic
-// ids, and explain deletions.
+// facts is the part of a session that caches the brokers' answers about topics and the retention time. The session uses these
+// answers to add topic ids to offsets, and to explain deletions.
 type facts struct {
 	settings      *cluster.SettingsCache // nil until the first use
 	topicIDs      map[string]topicFact
@@ -50,7 +51,8 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 	}
 }
 
-// explainExpiry turns a deletion into an expiry if the offsets were idle for the broker's retention time.
+// explainExpiry changes an event's kind from deleted to expired if the offsets had been idle for at least the broker's retention
+// time.
 func (s *session) explainExpiry(ctx context.Context, d *draft) {
 	const slack = time.Second // between the times of a change and its record
 	idle := d.At.Sub(d.idleSince.time()) + slack
@@ -68,7 +70,8 @@ func (s *session) explainExpiry(ctx context.Context, d *draft) {
 	}
 }
 
-// isTopicDeleted reports whether the topic of a deleted offset is certainly gone. The time is that of the deletion.
+// isTopicDeleted reports whether the topic of a deleted offset is certainly gone. The last argument is the time at which the
+// offset was deleted.
 func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.Time) bool {
 	var none [16]byte
 	fact := s.findTopic(ctx, c.Topic, at)

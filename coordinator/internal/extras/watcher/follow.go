@@ -78,7 +78,8 @@ func (p *partition) addPending(producer int64, g *group) {
 	}
 }
 
-// fetched is one request to a leader, and then its result. parts[i] has the records of partitions[i].
+// fetched describes one request to a partition leader, and later also holds the result. parts[i] has the records of
+// partitions[i].
 type fetched struct {
 	topic      topiclog.Topic
 	leader     int32
@@ -97,7 +98,8 @@ func (s *session) partitionOf(id string) *partition {
 	return s.partitions[entity.Partition(id, len(s.partitions))]
 }
 
-// reads reports whether the session still reads a partition. It drops all partitions when it changes to polls, or to a new log.
+// reads reports whether the session still reads a partition. A session drops all its partitions when it switches to polling, or
+// to a new log.
 func (s *session) reads(p *partition) bool {
 	return int(p.number) < len(s.partitions) && s.partitions[p.number] == p
 }
@@ -311,7 +313,8 @@ func (p *partition) advance(b *recordbatch.Scanned) {
 	}
 }
 
-// reportProgress logs the progress of a first read that takes long, and its end.
+// reportProgress logs the progress of the first read of __consumer_offsets if that read takes long. It also logs when the read is
+// complete.
 func (s *session) reportProgress() {
 	const every = 3 * time.Second
 	if s.wasCurrent {

@@ -26,8 +26,8 @@ func (w *Watcher) readLocked(read func()) {
 	read()
 }
 
-// guard ends the session if f panics, and then returns. A panic that passed through a caller in the coordinator would end
-// the process.
+// guard calls f. If f panics, guard ends the session and returns normally. The panic must not reach a caller in the coordinator,
+// because it would end the process.
 func (w *Watcher) guard(f func()) {
 	if err := panics.Catch(f); err != nil {
 		w.locked(func() { w.endSession(err) })

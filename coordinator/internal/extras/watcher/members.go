@@ -25,7 +25,7 @@ const (
 	unknownGeneration = -1
 )
 
-// membership is the part of a group that rebalances change.
+// membership is the part of a group's state that changes in a rebalance.
 type membership struct {
 	kind         kind
 	isStale      bool // the readers of the offsets must be found again
@@ -46,7 +46,7 @@ type member struct {
 	committer     history.Committer
 }
 
-// assignment is a member's partitions of one topic. It has the name of the topic, or else only the id.
+// assignment is a member's partitions of one topic. It identifies the topic by name, or by id if it lacks the name.
 type assignment struct {
 	topic      string
 	topicID    [16]byte

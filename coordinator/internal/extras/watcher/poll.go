@@ -244,8 +244,8 @@ func (s *session) applyAnswer(ctx context.Context, id string, a answer, asked ti
 
 var errHiddenTopic = errors.New("the account may not describe the topic")
 
-// checkNoneHidden fails if an answer lacks a topic that the account may no longer describe. The broker hides such offsets
-// without an error, as if they were deleted.
+// checkNoneHidden fails if a topic is missing from a group's polled offsets because the account has lost the right to describe
+// it. The broker omits the offsets of such a topic without an error, so they would look deleted.
 func (s *session) checkNoneHidden(ctx context.Context, answer *cluster.Group, asked time.Time) error {
 	for _, known := range cmp.Or(s.find(answer.Group), new(group)).topics {
 		isShown := slices.ContainsFunc(answer.Offsets, func(o cluster.Offset) bool { return o.Topic == known.name })
@@ -276,7 +276,7 @@ func (s *session) checkSeesGroups(ctx context.Context) error {
 	return nil
 }
 
-// applyPoll changes a group to the broker's answer. The argument asked is the start of the request.
+// applyPoll updates the watcher's copy of a group to match the broker's answer. asked is the time at which the request began.
 //
 // REQUIRES: mu held.
 func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists bool, asked time.Time) {

@@ -14,8 +14,8 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// decoder applies the broker's records to groups. It divides them into steps, which are the records of one request as far
-// as the log shows that.
+// decoder applies the broker's records to groups. It divides the records into steps. A step contains the records that one request
+// has written, as far as the log lets the decoder tell.
 type decoder struct {
 	// begin returns the step of a group for a record, or the zero step to skip the record.
 	begin func(id []byte, r *recordbatch.Record) step

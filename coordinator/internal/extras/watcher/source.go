@@ -30,7 +30,8 @@ const (
 // errNoRecords is normal in a new cluster. It also occurs with services that keep their offsets elsewhere.
 var errNoRecords = errors.New("the brokers have no records in __consumer_offsets")
 
-// errFewerPartitions is a stale answer, because a topic never loses partitions.
+// errFewerPartitions means that the brokers have listed fewer partitions than the topic is known to have. Their answer must be
+// stale, because a topic never loses partitions.
 var errFewerPartitions = errors.New("the brokers list only some partitions of __consumer_offsets")
 
 // isLasting reports whether a retry would not help to read the log, so that the watcher should poll.

@@ -8,8 +8,9 @@ import (
 
 var errDiskFull = errors.New("kcoord's disk is almost full, so it does not watch the broker's groups: free some space there")
 
-// lacksSpace reports whether the watcher must pause. The broker's clients decide how much it writes, so it stops well before
-// kcoord's own commits do. It also leaves room for the folds and compactions that its recent writes will cause.
+// lacksSpace reports whether the watcher must pause because disk space is short. The broker's clients determine how much the
+// watcher writes, so it pauses well before kcoord has to stop accepting commits. It also leaves room for the folds and
+// compactions that its recent writes will cause.
 func (s *session) lacksSpace() bool {
 	const copies = 3
 	return s.o.Space.WouldBeShort(copies * s.written.now())

@@ -100,7 +100,7 @@ func (s *session) findStall(ctx context.Context) {
 	}
 }
 
-// nameIn returns a group id that belongs to a partition.
+// nameIn makes up a group id that hashes to the given partition.
 func nameIn(partition int32, partitions int) string {
 	for i := 0; ; i++ {
 		if id := fmt.Sprint(testGroup, "-", i); entity.Partition(id, partitions) == partition {

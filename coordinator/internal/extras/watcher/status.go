@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// maxAge is the age from which the watcher's offsets no longer count as current.
+// maxAge is the age at which the watcher's offsets become stale.
 const maxAge = 30 * time.Second
 
 // Status describes a watcher.

@@ -82,7 +82,7 @@ func (s *step) remove(topic string, partition int32) {
 	}
 }
 
-// apply commits the entries, or adds them to their transaction, and drafts the step's events.
+// apply commits the entries, or adds them to their transaction. It also creates the drafts of the step's history events.
 func (s *step) apply() {
 	g := s.g
 	g.latest, g.isDirty = s.at, true
@@ -126,7 +126,7 @@ func compareEntries(a, b entry) int {
 	return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 }
 
-// deletion emits the event of deleted offsets, or of a deleted group. See session.explain for its final kind.
+// deletion emits the event for deleted offsets or a deleted group. session.explain decides the final kind of the event.
 func (s *step) deletion() {
 	g, before := s.g, s.g.membership
 	if s.isChanged {

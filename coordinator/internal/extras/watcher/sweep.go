@@ -99,7 +99,8 @@ func (w *sweeper) plan(ctx context.Context) {
 	}
 }
 
-// list returns the ids of the broker's groups that can have offsets. The total includes the mirror's copies.
+// list returns the ids of the broker's groups that can have offsets. total counts all groups that the brokers list, including the
+// mirror's copies of kcoord's groups.
 func (w *sweeper) list(ctx context.Context) (ids map[string]bool, total int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -46,7 +46,8 @@ func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
 	return fact
 }
 
-// hiddenPause is the time between two questions about a topic that the account may not describe. Brokers log each denial.
+// hiddenPause is how long the watcher waits before it asks again about a topic that the account is not allowed to describe. The
+// pause is long, because brokers log each denial.
 const hiddenPause = 10 * time.Minute
 
 // askTopicUnlessHidden is like askTopic, but returns a recent denial again without asking. Any goroutine may call it.

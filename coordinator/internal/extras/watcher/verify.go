@@ -20,11 +20,12 @@ import (
 // writes its log.
 const confirmPause = time.Second
 
-// Verify waits until the watcher's copy of some groups is at least as new as their coordinators' state at the time of the
-// call, and until the events of all differences are stored. It takes a few requests for a thousand groups, and one more
-// second if it finds a difference. It retries until the context ends.
+// Verify waits until the watcher's copy of the given groups is at least as new as the state that their coordinators had when
+// Verify was called. It also waits until the events for all differences that it found are stored. It needs a few requests for a
+// thousand groups, and takes a second longer if it finds a difference. It retries until the context ends.
 //
-// If the account may read the log, but may not describe a group or a topic, Verify relies on the log for those offsets.
+// If the account may read the log, but may not describe a group or a topic, Verify relies on the log for the offsets of that
+// group or topic.
 func (w *Watcher) Verify(ctx context.Context, ids ...string) error {
 	if w == nil {
 		return nil

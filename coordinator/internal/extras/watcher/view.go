@@ -36,7 +36,8 @@ func (g *group) summary() lag.Scanned {
 	return lag.Scanned{ID: g.id, IsAtBroker: true, Members: members, Committed: committed.time(), Rebalanced: rebalanced.time(), RetainedSince: retained.time()}
 }
 
-// Find returns a group as the watcher last saw it, without its offsets. kcoord may have taken it since.
+// Find returns a group as the watcher last saw it, without its offsets. The group may have moved from the broker to kcoord since
+// then.
 func (w *Watcher) Find(id string) (found lag.Scanned, exists bool) {
 	w.read(id, func(g *group) { found, exists = g.summary(), true })
 	return found, exists
@@ -102,7 +103,8 @@ func (w *Watcher) Pending(id string) (all []entity.Pending, isPolled bool) {
 	return all, isPolled
 }
 
-// read calls see under the lock if the watcher has a group.
+// read passes the group with this id to the function see, while it holds the lock. It does nothing if the watcher has no such
+// group.
 func (w *Watcher) read(id string, see func(*group)) {
 	if w == nil {
 		return
@@ -133,8 +135,8 @@ func (g *group) appendPositions(all []history.Change) []history.Change {
 	return all
 }
 
-// Scan visits the broker's groups in one of kcoord's shards. It leaves out those whose offsets are out of date, and then returns
-// an error. The offsets are valid only during visit, which runs without the watcher's lock.
+// Scan visits the broker's groups that belong to one of kcoord's shards. If the offsets of some groups are out of date, it skips
+// these groups and returns an error. The offsets are valid only during visit, which runs without the watcher's lock.
 func (w *Watcher) Scan(shard int, visit func(lag.Scanned)) (err error) {
 	if w == nil {
 		return nil

@@ -35,7 +35,7 @@ type Options struct {
 	Brokers Brokers
 	History *historystore.Keeper
 	Shards  int
-	// Owner reports whether kcoord has a group, and whether that group is being moved.
+	// Owner reports whether a group exists in kcoord, and whether that group is moving between kcoord and the broker.
 	Owner func(id string) (isOwn, isMoving bool, err error)
 	// Check returns an error while kcoord is the owner of all groups. The watcher does not run during that time.
 	Check   func() error

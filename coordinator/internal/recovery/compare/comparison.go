@@ -35,7 +35,8 @@ type Options struct {
 	Failover      bool
 }
 
-// Comparison holds back transactions until their logs are compared with the brokers. It is safe for concurrent use.
+// Comparison delays all transactions until kcoord has compared its logged transactions with the producers' state at the brokers.
+// It is safe for concurrent use.
 type Comparison struct {
 	o        Options
 	restored []atomic.Int64  // by shard: the log's end at the latest restore

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// The pause between two lookups of missing partitions grows slowly, because most of them never return.
+// The pause between two lookups of missing partitions grows step by step, because most missing partitions never reappear.
 const (
 	minLookupPause  = 50 * time.Millisecond // while a producer waits
 	lookupPause     = time.Second

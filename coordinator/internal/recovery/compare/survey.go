@@ -13,7 +13,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// compare compares the logs with the brokers once. Transactions wait during that time.
+// compare runs one comparison of the logged transactions with the producers' state at the brokers. Transactions wait until it has
+// finished.
 func (c *Comparison) compare(ctx context.Context) error {
 	logged, _ := c.loggedProducers() // unreadable shards must not stop the others
 	if len(logged) == 0 && !c.noted.Load() {

@@ -52,7 +52,8 @@ func (e *evidence) mayHaveEndedPartly() bool {
 	})
 }
 
-// atBrokers returns the partitions without the shards of groups.
+// atBrokers returns the partitions that are at the brokers. It leaves out the partitions of __consumer_offsets, which stand for
+// kcoord's shards of groups.
 func atBrokers(topics txn.Topics) (kept txn.Topics) {
 	for _, t := range topics {
 		if t.Name != txn.OffsetsTopic {

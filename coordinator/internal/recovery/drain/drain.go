@@ -40,7 +40,7 @@ const (
 	storeTimeout = time.Second
 )
 
-// ErrHeld is the error of a write during a drain.
+// ErrHeld is the error with which a write is refused during a drain.
 var ErrHeld = fmt.Errorf("%w: the coordinator is about to stop or move", shard.ErrLoading)
 
 // Options are the parts of the node that a Drainer uses.

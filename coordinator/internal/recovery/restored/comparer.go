@@ -22,7 +22,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// Options are the parts of the node that a Comparer uses. Its functions wait for their results.
+// Options are the parts of the node that a Comparer uses. The functions in it block until they have a result.
 type Options struct {
 	Commits *commitlog.Log
 	Owners  *owners.Owners
@@ -35,7 +35,8 @@ type Options struct {
 	Log         zerolog.Logger
 }
 
-// Comparer carries out the phase ownership.Restored. It is safe for concurrent use.
+// Comparer compares groups and transactional ids from a restored log with the broker's state. This is the phase
+// ownership.Restored. It is safe for concurrent use.
 type Comparer struct {
 	Options
 

@@ -22,7 +22,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// detailInUse is the detail of an event in the history.
+// detailInUse is the Detail that the history shows when kcoord discards a restored group, because the group was in use at the
+// broker.
 const detailInUse = "the broker had the group after a restore"
 
 // compareGroup decides and returns the owner of a restored group. Before it returns, it updates kcoord's records to match that
@@ -188,7 +189,8 @@ func (c *Comparer) setOffsets(name entity.Name, changes []group.OffsetChange) er
 	return nil
 }
 
-// changesTo returns the changes that replace the offsets in own.
+// changesTo returns the changes that set a group's offsets to the given ones. Each change expects the partition's current offset
+// to be the one in own.
 func changesTo(offsets, own []cluster.Offset) []group.OffsetChange {
 	changes := make([]group.OffsetChange, len(offsets))
 	for i, o := range offsets {

@@ -28,7 +28,7 @@ func servedUntil(data []byte) (until time.Time) {
 	return until
 }
 
-// maxStep is the size in bytes from which marks are appended in several steps.
+// maxStep is the size in bytes at which Mark appends the records that it has collected, and begins another step.
 const maxStep = 256 << 10
 
 // Mark logs the phase ownership.Restored for each group or transactional id of a shard, and returns their number. These records

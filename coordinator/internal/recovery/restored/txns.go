@@ -65,7 +65,7 @@ var errOpen = errors.New("its restored transaction has not ended yet")
 
 type brokersTxn = kmsg.DescribeTransactionsResponseTransactionState
 
-// txnAtBroker returns nil if the broker does not have an id.
+// txnAtBroker asks the broker to describe a transactional id. It returns nil if the broker does not know that id.
 func (c *Comparer) txnAtBroker(ctx context.Context, name entity.Name, wasThere bool) (*brokersTxn, error) {
 	broker, err := c.coordinatorOf(ctx, name, wasThere)
 	if broker == nil {

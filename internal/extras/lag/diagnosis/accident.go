@@ -15,21 +15,23 @@ const ResetWindow = 24 * time.Hour
 // AccidentKinds are the results of Reset.Kind.
 var AccidentKinds = []Kind{WentPastLost, WentPastRefused, WasReset, Deleted, Expired}
 
-// Reset is an accident that no operator has reversed: a reset, a rewind, a deletion, an expiry, or a jump past lost records.
+// Reset is a change of a group's offsets that may be an accident, and that no operator has reversed. It is a reset, a rewind, a
+// deletion, an expiry, or a jump past lost records.
 type Reset struct {
 	At time.Time
 	By string // empty: unknown
-	// Cause says what happened if no client has asked for the change. Otherwise it is empty.
+	// Cause explains a change that no client has asked for. It is empty for all other changes.
 	Cause string
 	// If CanUndo is set, these numbers cover only the partitions that the undo changes.
 	Back, Forward int64 // in records
 	Deleted       int   // in partitions
 	Rewritten     int   // the partitions that have kept their offset, but not its metadata
-	// Lost is the number of deleted records that a consumer has passed. Forward then counts the records after them.
+	// Lost is the number of deleted records that a consumer has skipped. If it is set, Forward counts only the records after the
+	// deleted ones.
 	Lost int64
 	// IsGroupDeletion means that the whole group was deleted, and IsGone that it does not exist now.
 	IsGroupDeletion, IsGone bool
-	// IsRewind means that a consumer has gone back by itself.
+	// IsRewind means that a consumer itself has moved the offsets backward.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
 	// PastRefused is set only if a commit may have skipped records whose transactional commit kcoord had refused. Such an

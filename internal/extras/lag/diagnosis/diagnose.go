@@ -58,12 +58,13 @@ func (k Kind) Rank() int { return slices.Index(kinds, k) }
 // KindOfRank is the reverse of Kind.Rank.
 func KindOfRank(rank int) Kind { return kinds[rank] }
 
-// IsSevere reports whether records are lost, or wait for a consumer that does not read them.
+// IsSevere reports whether the finding means that records are lost, or that no consumer reads the waiting records.
 func (k Kind) IsSevere() bool {
 	return k == LostRecords || k == CommitsRefused || k == Stuck || k == NoMembers
 }
 
-// Finding is a problem of a group that needs attention. Explain returns its text, because most findings are only counted.
+// Finding is a problem of a group that needs attention. It contains no text, because most findings are only counted. Explain
+// builds the text when it is needed.
 type Finding struct {
 	Kind  Kind
 	Since time.Time // it may have begun earlier; zero: unknown
@@ -175,7 +176,7 @@ func (f *Facts) arrival(age time.Duration, now time.Time) time.Time {
 	return later(now.Add(-age), f.WaitingSince)
 }
 
-// late returns the time after which the group is late.
+// late returns how long a record may stay unread before the group counts as late.
 func (f *Facts) late() time.Duration { return max(Late, f.LateAfter) }
 
 // isLate reports whether an unread record with the given age has waited so long that its group counts as late.
@@ -183,7 +184,7 @@ func (f *Facts) isLate(age time.Duration, now time.Time) bool {
 	return now.Sub(f.arrival(age, now)) >= f.late()
 }
 
-// hasConsumers reports whether the group has members, or consumers that assign their partitions themselves and keep committing.
+// hasConsumers reports whether the group has members, or gets recent commits from consumers that assign their own partitions.
 func (f *Facts) hasConsumers(now time.Time) bool {
 	if f.Members > 0 {
 		return true
@@ -253,13 +254,14 @@ func (f *Facts) triedSince(now time.Time) (since time.Time) {
 	return later(since, arrived)
 }
 
-// isBlocked reports whether an open transaction has held the slowest partition for too long. It ignores a transaction that may
-// have just begun, because its records may have old timestamps.
+// isBlocked reports whether an open transaction has blocked the slowest partition for too long. It ignores a transaction that may
+// have just begun: even a new transaction can have records with old timestamps.
 func (f *Facts) isBlocked(now time.Time) bool {
 	return f.Blocker != nil && !f.Blocker.Started.IsZero() && now.Sub(f.Blocker.Started) >= f.late()
 }
 
-// desertedSince returns the time since which a late group has had no consumers. Such a group gets the finding NoMembers.
+// desertedSince reports whether the group is late and has no consumers, and since when it has had none. Such a group gets the
+// finding NoMembers.
 func (f *Facts) desertedSince(now time.Time) (since time.Time, isDeserted bool) {
 	if !f.isLate(f.Age, now) || f.hasConsumers(now) || now.Sub(later(f.Committed, f.Rebalanced)) >= maxAbsence+f.LateAfter {
 		return since, false

@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Explain returns the text and the next command for a result of Diagnose. The text continues a sentence that begins with the
-// group's name.
+// Explain returns the text for a finding of Diagnose, and the command that the operator should run next. The text continues a
+// sentence that begins with the group's name.
 func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	const describe, events, offsets, commits = "kcoord groups describe %s", "kcoord groups history %s", "kcoord offsets list %s", "kcoord offsets history %s"
 	command = describe

@@ -3,8 +3,8 @@
 // It reads nothing and has no clock. A fact that is unknown never makes a group healthy: it leads to the finding NotJudged.
 //
 // Some findings are inexact. After a restart, deleted markers and aborted records can count as lost records. At the first
-// look, records with old timestamps can make an idle consumer stuck until its next commit. A share group without members is
-// never judged. A polling watch does not name the transaction that blocks a group without offsets.
+// check, records with old timestamps can make an idle consumer count as stuck until its next commit. A share group without
+// members is never judged. If the watcher polls, and a group has no offsets, the transaction that blocks it is not named.
 // If a group has its own Facts.LateAfter, its count of rebalances restarts whenever it is empty. So its only consumer can keep
 // crashing without a finding until the group is late.
 //
@@ -33,9 +33,10 @@ type Facts struct {
 	// IsIgnored means that kcoord ignores the group, because of a lag rule or because it belongs to a console tool. Such a group
 	// gets no findings.
 	IsIgnored bool
-	// LateAfter replaces Late if it is longer. It does not delay the warnings about retention.
+	// LateAfter is the group's own threshold for being late. It applies only if it is longer than Late. It does not delay the
+	// warnings about retention.
 	LateAfter time.Duration
-	// Unjudged says why the other facts may be missing or out of date, or is empty.
+	// Unjudged says why the other facts may be missing or out of date. It is empty if there is no such reason.
 	Unjudged      string
 	MirrorProblem string
 	Refusals      membercheck.Refusals
@@ -58,7 +59,8 @@ type Facts struct {
 	// Unreadable counts the partitions that have an old lag of exactly one offset, in a topic that kcoord may not read. kcoord
 	// cannot tell whether that offset is a record or only a transaction marker, so Age ignores it.
 	Unreadable int
-	// NeverAssigned counts the records in those subscribed partitions that have neither an offset nor a member.
+	// NeverAssigned counts the records in partitions that the group subscribes to, but that have no committed offset and are
+	// assigned to no member.
 	NeverAssigned int64
 
 	Trend      int64 // in records per minute

@@ -83,7 +83,8 @@ type Finder struct {
 	budget     budget
 }
 
-// search is a query in progress, with the Line that it fills. It takes part in rounds until it has no more questions.
+// search is a query in progress, with the Line that it fills. It takes part in each round of requests until it has nothing more
+// to ask the brokers.
 type search struct {
 	*Line
 	Query
@@ -94,8 +95,8 @@ type search struct {
 	hasEnded      bool  // its Line no longer changes
 }
 
-// Find returns a Line for each query. If ctx ends or a broker fails, some Lines cannot answer all questions. The searches
-// outlast ctx, so the caller must not change the queries' slices. Only one search runs for each partition.
+// Find returns a Line for each query. If ctx ends or a broker fails, some Lines are incomplete. The searches continue after ctx
+// has ended, so the caller must not change the queries' slices. Only one search runs at a time for each partition.
 func (f *Finder) Find(ctx context.Context, queries []Query) []*Line {
 	now := time.Now().UnixMilli()
 	searches := make([]*search, len(queries))

@@ -79,8 +79,8 @@ func (l *Line) Lost(offset int64) (offsets int64, hasRecord bool) {
 // IsDenied reports whether the account may not read the partition. Its ages are then estimates.
 func (l *Line) IsDenied() bool { return l.deniedAt != 0 }
 
-// Age returns the age that the first waiting record at or after an offset had at a time. It is 0 if there is no such
-// record. The result is false if the age is unknown, or less precise than the Finder demands.
+// Age returns how old the first waiting record at or after offset was at the given time. The age is 0 if there is no such record.
+// isKnown is false if the age is unknown, or less precise than the Finder demands.
 func (l *Line) Age(offset, at int64) (millis int64, isKnown bool) {
 	r := l.reading(offset)
 	return l.ageOf(&r, at)
@@ -110,7 +110,8 @@ func (l *Line) ageOf(r *reading, at int64) (millis int64, isKnown bool) {
 	return at - low - int64(share*float64(high-low)), true
 }
 
-// EndAt returns the end that the partition had at a time. It is the start of the log if those records are deleted.
+// EndAt returns the end offset that the partition had at the given time. If the records of that time have been deleted, it
+// returns the start offset of the log.
 func (l *Line) EndAt(at int64) (end int64, isKnown bool) {
 	k, isKnown := l.firstAt(at)
 	return k.offset, isKnown && k.low <= l.now+maxSkew

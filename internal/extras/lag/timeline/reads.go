@@ -195,7 +195,7 @@ const (
 	// A Finder may fetch a burst of up to readBurst bytes. After that, it may fetch readRate bytes per millisecond. Half of
 	// readBurst is reserved for offsets that have not changed for stalledAfter.
 	readBurst, readRate = 16 << 20, 1 << 10
-	// minReadCost is charged for a read with fewer bytes.
+	// minReadCost is the least number of bytes that a read is charged against the budget, even if it is smaller.
 	minReadCost = 1 << 10
 )
 
@@ -205,7 +205,7 @@ type budget struct {
 	at    int64 // when it was last lowered
 }
 
-// take reserves bytes, and reports whether the budget has them.
+// take reserves size bytes if the budget has that many left, and reports whether it has done so.
 func (b *budget) take(size int32, isStalled bool, now int64) bool {
 	b.spent, b.at = max(b.spent-max(now-b.at, 0)*readRate, 0), now
 	limit := int64(readBurst / 2)

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Accident is an accident that an operator can dismiss.
+// Accident is a change of a group's offsets, such as a reset or a deletion, that an operator can dismiss. See diagnosis.Reset.
 type Accident struct {
 	Group string
 	diagnosis.Reset

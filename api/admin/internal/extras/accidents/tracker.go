@@ -1,7 +1,8 @@
 // Package accidents turns the mistakes in the history into findings, a counter and log lines. Package restore decides what a
-// mistake is, for the groups of both owners.
+// mistake is, both for kcoord's groups and for the broker's.
 //
-// The history is the only lasting state. After a restart or an election, the findings return, but are not counted again.
+// The history is the only durable state. After a restart or an election, the findings are derived from it again, but they are not
+// counted again.
 //
 // A crash just after an accident can lose its count and its log line, but not its finding.
 package accidents
@@ -153,8 +154,8 @@ func (t *Tracker) Report(ctx context.Context, n *coordinator.Node, logs lag.Rang
 	return maps.Clone(m.results), err
 }
 
-// round enqueues the groups with new events, compares recent commits with their logs, and then calls do. Only one round runs at a
-// time. It does nothing if the context ends during another round, or if a later term has begun.
+// round enqueues the groups with new events, compares recent commits with their logs, and then calls the function do. Only one
+// round runs at a time. round does nothing if the context ends while it waits for another round, or if a later term has begun.
 func (t *Tracker) round(ctx context.Context, n *coordinator.Node, do func(*term) error) error {
 	select {
 	case t.roundLock <- struct{}{}:
@@ -216,7 +217,7 @@ func (t *Tracker) listStored(ctx context.Context, m *term) error {
 	return err
 }
 
-// unread is the result of a group whose history has not been read yet. It may have an accident.
+// unread is the placeholder result for a group whose history has not been read yet. Such a group may have had an accident.
 var unread = &lag.Accident{IsUnread: true}
 
 func (t *Tracker) enqueue(m *term, id string) *group {

@@ -12,7 +12,8 @@ import (
 const (
 	// More than maxRepeats similar events of a group are merged into one entry. Its rebalances are always merged.
 	maxRepeats = 5
-	// Similar events of more than maxGroups groups become one entry, if each follows the previous one within maxPause.
+	// Similar events become one entry if they concern more than maxGroups groups, and each event comes within maxPause of the
+	// previous one.
 	maxGroups = 10
 	maxPause  = time.Minute
 	// maxResetPause replaces maxPause for offset resets. It is shorter, so that the feed shows two separate entries if someone
@@ -20,7 +21,8 @@ const (
 	maxResetPause = 10 * time.Second
 )
 
-// signature is equal for similar events. It has no client id, because many clients choose a new one at each start.
+// signature is the value that similar events have in common. It omits the client id, because many clients choose a new id at each
+// start.
 type signature struct {
 	kind                  history.Kind
 	standing              history.Standing

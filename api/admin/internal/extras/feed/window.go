@@ -185,7 +185,7 @@ func (w *window) readQueued(ctx context.Context, q Query) error {
 	return nil
 }
 
-// read turns a failure into a warning, so that one unreadable group does not hide the others.
+// read reads the events of one group. It turns a failure into a warning, so that one unreadable group does not hide the others.
 func (w *window) read(ctx context.Context, id string, q Query, logs inspect.LogRanges) reading {
 	asked := history.Query{Since: q.Since, Until: q.Until, Last: maxRebalances}
 	asked.Kinds = history.KindsOf(history.OffsetChanges, history.Moves, history.LostTimes, history.MemberEvents)

@@ -26,12 +26,13 @@ type Blocking struct {
 	since time.Time // it has been open since then, or longer
 }
 
-// longOpen is the age from which a transaction is reported even for groups that have not read up to it yet. Most
+// longOpen is how long a transaction must be open before it is also reported for groups that have not reached it yet. Most
 // transactions are much shorter.
 const longOpen = 10 * time.Second
 
-// hasReached reports whether a consumer at an offset waits at a stable offset. The marker of an earlier transaction may be
-// directly before the open one. Consumers do not read markers, so their offset may be that of the marker.
+// hasReached reports whether a consumer at offset has reached the last stable offset, where the open transaction begins. One
+// offset earlier also counts, because the marker of an earlier transaction may be there. Consumers do not read markers, so their
+// offset may stay at the marker.
 func hasReached(offset, stable int64) bool { return offset == stable || offset+1 == stable }
 
 // blockerFinder finds the open transactions that consumers wait for, and their transactional ids.
@@ -187,7 +188,7 @@ func (f blockerFinder) ownTxns(ctx context.Context, producers []int64) (map[int6
 	return known, nil
 }
 
-// nameAtBroker adds the transactional id and the start to those transactions that the broker coordinates.
+// nameAtBroker fills in the transactional id and the start time of each blocking transaction that the broker coordinates.
 func (f blockerFinder) nameAtBroker(ctx context.Context, all []*Blocking) error {
 	unnamed := map[int64][]*Blocking{}
 	for _, b := range all {

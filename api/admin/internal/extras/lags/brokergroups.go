@@ -45,7 +45,8 @@ func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *Broker
 	return b.await(ctx)
 }
 
-// getNew returns a list that has been completed within minReuse, or nil if ctx ends first.
+// getNew returns the latest list if it is younger than minReuse. Otherwise it waits for a new list, and returns nil if ctx ends
+// first.
 func (b *brokerGroups) getNew(ctx context.Context, list func() *BrokerList) *BrokerList {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -86,7 +86,8 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 	return resp, nil
 }
 
-// currentPartitions returns nothing for a group of the broker that is not watched.
+// currentPartitions returns the current partitions of a group. It returns none if the broker owns the group and kcoord does not
+// watch the broker's groups.
 func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition, error) {
 	node := s.Inspector.Node()
 	_ = inspect.SyncWatcher(ctx, node, id, inspect.SyncPatience) // otherwise the chart lacks the latest events

@@ -206,7 +206,8 @@ func (c *chart) askForAges() {
 	}
 }
 
-// offsetIn returns the group's offset at a point, and whether it belongs to the log that the brokers have now.
+// offsetIn returns the group's offset in partition q at a point of the chart. isCurrent reports whether that offset refers to the
+// partition's current log, and not to an earlier one, such as that of a deleted topic.
 func (c *chart) offsetIn(q *chartPartition, point int) (offset int64, isCurrent bool) {
 	o, has := c.points[point].offsets[q.Partition]
 	return o.offset, has && q.hasRange && !q.stored[point].isFormer && !restore.IsOtherTopic(o.topicID, q.Log.TopicID)

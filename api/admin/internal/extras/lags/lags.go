@@ -1,14 +1,14 @@
 // Package lags gathers the facts for the lag and the findings of groups. Package lag decides which partitions count and
-// sums them, and package diagnosis judges the result. The comments of both explain terms such as late, line and standing.
+// sums them, and package diagnosis judges the result. Their comments explain terms such as "late", "line" and "standing".
 //
-// The package answers four questions:
+// The package provides four results:
 //
 //   - The lag of all groups. Source feeds the shared snapshot of a lag.Cache, and evidence.go adds the facts for findings.
 //   - A survey. It is an overview of all groups, with one page of them and the worst few for each kind of finding.
 //   - The details of some groups. Describe measures each of their partitions again, and finds the transactions that block them.
 //   - A chart. It is the lag of one group over time, from the samples of its offsets and of its logs in the history.
 //
-// A watched group belongs to the broker, and kcoord's watcher has its offsets. The offsets of an unwatched group must be asked
+// A watched group belongs to the broker, and kcoord's watcher has its offsets. The offsets of an unwatched group must be fetched
 // from the broker.
 package lags
 

@@ -42,7 +42,7 @@ type logSampler struct {
 	nextSample time.Time // when samples are stored again; earlier rounds only note the starts of the logs
 }
 
-// sampledTopic is a topic whose ranges the logSampler stores. It is idle while they do not change.
+// sampledTopic is a topic whose offset ranges the logSampler stores. The topic counts as idle while its ranges do not change.
 type sampledTopic struct {
 	latest   history.LogSample // it may not have been stored
 	storedAt int64             // the time of the latest stored sample
@@ -140,7 +140,8 @@ func (s *logSampler) store(ctx context.Context, due map[string][]history.LogSamp
 	}
 }
 
-// findTopics scans all groups. It forgets no topic if the scan is incomplete.
+// findTopics scans all groups for the topics in which they have offsets. If the scan is incomplete, it also keeps all topics that
+// it knew before.
 func (s *logSampler) findTopics() {
 	began, source := time.Now(), Source(s.node, s.logs)
 	found, isComplete := map[string]*sampledTopic{}, true

@@ -78,7 +78,7 @@ func (p *Partition) Records() *int64 {
 	return &records
 }
 
-// counts reports whether the records after the offset are lag.
+// counts reports whether the records after the group's offset count as lag.
 func (p *Partition) counts() bool { return p.Offset >= 0 && !p.IsUnsubscribed }
 
 // hasFailed reports whether the broker has returned an error for this partition of a share group.
@@ -122,7 +122,7 @@ func readTopics(partitions []Partition) map[string]bool {
 	return read
 }
 
-// withRecords returns the sorted partitions of some topics that are not empty.
+// withRecords returns the non-empty partitions of the given topics, sorted.
 func withRecords(logs lag.Ranges, topics map[string]bool) (all []entity.TopicPartition) {
 	for topic := range topics {
 		for number, log := range logs[topic] {

@@ -27,8 +27,8 @@ const (
 	maxPastEvents = 200
 )
 
-// readPasts reads the history of the late groups, and of those with many recent rebalances. If they are many, it begins
-// with those that it has not read for the longest time.
+// readPasts reads the history of the late groups, and of the groups with many recent rebalances. If there are too many groups for
+// one call, it prefers those whose history it has not read for the longest time.
 func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
 	type candidate struct {
 		id        string
@@ -187,7 +187,7 @@ func findStanding(samples []history.Event, slowest diagnosis.Partition, late ite
 	return slowest, progress
 }
 
-// progressOf compares the offset of a partition with its samples.
+// progressOf compares a group's current offset in a partition with the earlier offsets in the group's samples.
 func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) (progress diagnosis.Progress) {
 	// The commit rate is measured over a time span that is long enough for several commits, and short enough to be recent.
 	const minSpan, maxSpan = 30 * time.Second, 15 * time.Minute

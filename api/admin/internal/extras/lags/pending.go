@@ -24,7 +24,7 @@ import (
 // ask if the watcher polls a group instead of reading the log, because polls do not show transactions.
 const maxPolledPending = 50
 
-// silentGroup is a group with members that commits nothing in some partition. A pending offset may be the cause.
+// silentGroup is a group that has members, but commits nothing in at least one partition. A pending offset may be the cause.
 type silentGroup struct {
 	id         string
 	isAtBroker bool
@@ -87,7 +87,8 @@ func blocks(b *diagnosis.Blocker, hasStandingPartition bool) bool {
 	return hasStandingPartition || isLong
 }
 
-// txnsOf returns a transaction for each known producer of pending offsets.
+// txnsOf returns the transactions that have pending offsets in the groups, by producer id. It skips offsets whose producer is
+// unknown.
 func (f blockerFinder) txnsOf(ctx context.Context, groups []silentGroup) map[int64]*Blocking {
 	txns := map[int64]*Blocking{}
 	for _, g := range groups {

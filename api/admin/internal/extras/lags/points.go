@@ -18,7 +18,7 @@ type position struct {
 	topicID [16]byte // zero: unknown
 }
 
-// positions are the offsets of a group. Points share them, so they never change.
+// positions are the offsets of a group. Several points may share one map, so it must never be modified.
 type positions map[timeline.Partition]position
 
 // point is a time at which the offsets of a group are known. Times are in milliseconds since 1970.
@@ -43,7 +43,7 @@ type plot struct {
 	isIdle bool
 }
 
-// choose returns the points for some events, which may begin before the range and end after it.
+// choose returns the chart's points for a list of events. The list may include events before and after the chart's time range.
 func (p *plot) choose(events []history.Event) []point {
 	var sampled []int64
 	for _, e := range events {
@@ -202,7 +202,7 @@ func (p positions) set(c history.Change, to history.Position) {
 	}
 }
 
-// stepFor returns a power of two seconds that divides a span into at most n parts.
+// stepFor returns a step in milliseconds that divides a span into at most n parts. The step is 1, 2, 4, 8, ... seconds.
 func stepFor(span, n int64) int64 {
 	step := time.Second.Milliseconds()
 	for step*n < span {

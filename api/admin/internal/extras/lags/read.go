@@ -102,8 +102,8 @@ func fetches(metadata *kmsg.MetadataResponse, wanted spans) (map[int32]*kmsg.Fet
 	return requests, names
 }
 
-// chunkOf returns the records that a read_committed consumer gets from an offset on. It stops at a batch that is cut
-// off or unreadable.
+// chunkOf returns the records that a read_committed consumer would get, starting at the given offset. It stops at a batch that is
+// truncated or unreadable.
 func chunkOf(scanner *recordbatch.Scanner, p *kmsg.FetchResponseTopicPartition, from int64) timeline.Chunk {
 	c := timeline.Chunk{Next: from, Stable: p.LastStableOffset, Size: len(p.RecordBatches)}
 	aborted, isAborting := p.AbortedTransactions, map[int64]bool{} // by producer id

@@ -91,8 +91,8 @@ func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.
 	return nil
 }
 
-// isBelowStart reports whether the broker has deleted the record at the offset. The start offset of a share group can be stale,
-// so it never counts.
+// isBelowStart reports whether the broker has deleted the record at the group's offset. It is always false for a share group,
+// because such a group's start offset can be stale.
 func (p *Partition) isBelowStart() bool {
 	return p.Log != nil && !p.isShare && p.Offset >= 0 && p.Offset < p.Log.Start
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// SharedAccident stands for the accidents of several groups that one undo reverses.
+// SharedAccident combines the accidents (offset changes that may be mistakes) of several groups, if a single undo reverses them
+// all.
 type SharedAccident struct {
 	Groups        []string // sorted
 	Since         time.Time

@@ -16,14 +16,16 @@ import (
 // all their groups.
 const oldBrokerPause = 10 * time.Minute
 
-// shareGroups has the broker's share groups for the lag of all groups. Their progress is not in __consumer_offsets, so the watcher lacks them.
+// shareGroups caches the broker's share groups, so that the lag of all groups can include them. The watcher does not see share
+// groups, because their progress is not in __consumer_offsets.
 type shareGroups struct {
 	lists       brokerGroups
 	latest      atomic.Pointer[BrokerList] // the result of the latest refresh
 	pausedUntil time.Time                  // the end of oldBrokerPause; it needs no lock, because one call of list runs at a time
 }
 
-// sharePatience is how long a computation waits for share groups that exist or may exist.
+// sharePatience is how long a computation of the lag waits for a new list of share groups. It waits only if the previous list had
+// share groups, or if there is no list yet.
 const sharePatience = time.Second
 
 var errSharesPending = errors.New("the brokers have not listed their share groups yet")

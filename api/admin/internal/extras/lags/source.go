@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Source returns the source for the lag of kcoord's groups and the watched ones.
+// Source returns the source for computing the lag of kcoord's own groups, and of the broker's groups that kcoord watches.
 func Source(n *coordinator.Node, logs *Logs) lag.Source { return nodeSource{n, logs} }
 
 // nodeSource reads the groups of one node. It is a lag.Source and a lag.Investigator.

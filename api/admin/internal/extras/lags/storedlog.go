@@ -16,7 +16,7 @@ type storedLog struct {
 	times, starts, ends []int64
 }
 
-// storedLogs are the logs that a partition has had, oldest first. A new one begins if the topic is created again, or truncated.
+// storedLogs are the logs that a partition has had, oldest first. A new log begins when the topic is created again or truncated.
 type storedLogs []*storedLog
 
 func storedLogsOf(samples []history.LogSample, partition int32) (all storedLogs) {

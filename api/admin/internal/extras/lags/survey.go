@@ -26,7 +26,8 @@ const (
 	maxAttention = 20 // the groups in Survey.Attention, and the items of Survey.SharedAccidents
 	// patience is how long a survey waits for the lag and for the broker's groups.
 	patience = 150 * time.Millisecond
-	// steps is the number of parts in which the shards are listed. It bounds the memory of a survey.
+	// steps is the number of batches into which a survey divides the shards when it lists their groups. This bounds the survey's
+	// memory.
 	steps = 5
 )
 

@@ -30,7 +30,7 @@ func byRank(rank func(*Row) int64) func(a, b *Row) int {
 	}
 }
 
-// findingsFirst sorts by the findings, and then in another order.
+// findingsFirst sorts rows by the urgency of their findings, and breaks ties with the given function.
 func findingsFirst(then func(a, b *Row) int) func(a, b *Row) int {
 	return func(a, b *Row) int {
 		if c := cmp.Compare(a.rank, b.rank); c != 0 {

@@ -18,7 +18,7 @@ type TopicTotal struct {
 	lag.Sum
 }
 
-// topicTotals sums the lag of the groups that a survey selects, by topic.
+// topicTotals maps each topic to its total lag over the groups that a survey selects.
 type topicTotals map[string]*TopicTotal
 
 func (all topicTotals) add(t lag.Topic) {

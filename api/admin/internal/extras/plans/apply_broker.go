@@ -188,7 +188,7 @@ func withOtherMetadata(changes []group.OffsetChange, offsets []cluster.Offset) (
 	return all
 }
 
-// refusalAtBroker says what to do about the error of a write.
+// refusalAtBroker converts the error of a write at the broker to a gRPC code and a message that says what to do.
 func refusalAtBroker(err error) (codes.Code, string) {
 	is := func(all ...error) bool {
 		return slices.ContainsFunc(all, func(e error) bool { return errors.Is(err, e) })

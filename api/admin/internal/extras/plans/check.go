@@ -47,7 +47,8 @@ func (pl *Planner) Check(ctx context.Context, plan *Plan, o CheckOptions) (c Che
 	return c, nil
 }
 
-// NotesOn returns the notes for new offsets that may be outside their logs, by the index of the change.
+// NotesOn returns a note for each change whose new offset may be outside the partition's log. The map's key is the index in
+// changes.
 func (pl *Planner) NotesOn(ctx context.Context, changes []Change) map[int32]string {
 	logs, _ := pl.Broker.Ranges(ctx, topicsToSet(changes)) // each unknown log gets a note
 	notes := map[int32]string{}

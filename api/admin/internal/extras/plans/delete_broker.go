@@ -19,8 +19,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// DeleteAtBroker deletes a group of the broker that has no members, and returns its offsets. It refuses unless the history can
-// bring them back. After an error with the code Aborted, the group may be deleted.
+// DeleteAtBroker deletes one of the broker's groups if the group has no members, and returns the deleted offsets. It refuses
+// unless these offsets can be restored from the history. If the error has the code Aborted, the broker may have deleted the group
+// nevertheless.
 func (pl *Planner) DeleteAtBroker(ctx context.Context, id string, by history.Actor) (deleted []group.OffsetChange, _ error) {
 	b, n := pl.Inspector.Brokers(), pl.Inspector.Node()
 	if b == nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// An omission is a selected group that gets no plan, although the accident may have changed it. A warning gives the reason.
-// Scripts read no warnings, so each such group also gets a refusal, unless the request is forced.
+// An omission is a selected group that gets no plan, although the accident that is being undone may have changed it. A warning
+// gives the reason. Scripts do not read warnings, so each such group is also reported as refused, unless the request is forced.
 
 var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to leave it unchanged, add --force")
 
@@ -107,12 +107,13 @@ func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings 
 		"give it that right, or select other topics with --topic", table.List(topics, len(topics), 5, strconv.Quote))}
 }
 
-// compareAdvice has the command that shows the offsets just before a time.
+// compareAdvice returns advice that names the command for showing the offsets just before the given time.
 func compareAdvice(at time.Time) string {
 	return fmt.Sprintf("compare it with `%s`", shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(at.Add(-time.Second))))
 }
 
-// unwatchedGroups returns the selected groups of the broker, if kcoord keeps no history of them.
+// unwatchedGroups returns the broker's groups that the request selects. It returns nil if kcoord watches the broker's groups,
+// because kcoord then keeps their history.
 func (pl *Planner) unwatchedGroups(ctx context.Context, req *RestoreMany) (ids []string, _ error) {
 	if inspect.IsWatching(pl.Inspector.Node()) {
 		return nil, nil

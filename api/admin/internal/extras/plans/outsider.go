@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// warnOfOutsider warns if a consumer that uses assign() may be running. Such a consumer is no member, so only its commits
-// show it.
+// warnOfOutsider warns if a consumer that uses assign() may be running. Such a consumer is not a member of the group, so it can
+// be detected only by its commits.
 func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time.Time) []string {
 	n := pl.Inspector.Node()
 	if n == nil || !n.HasHistory() {

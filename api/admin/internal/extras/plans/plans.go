@@ -68,7 +68,7 @@ func (c *Change) keeps(now *cluster.Offset) bool {
 	return now != nil && c.New != nil && *c.New == now.Offset && c.Metadata == now.Metadata && orMinusOne(c.LeaderEpoch) == max(now.LeaderEpoch, -1)
 }
 
-// keepPosition makes a change commit the current position again.
+// keepPosition sets c so that it commits the current offset again, with the same leader epoch and metadata.
 func (c *Change) keepPosition(now *cluster.Offset) {
 	c.New, c.LeaderEpoch, c.Metadata = new(now.Offset), nil, now.Metadata
 	if now.LeaderEpoch >= 0 {
@@ -76,7 +76,7 @@ func (c *Change) keepPosition(now *cluster.Offset) {
 	}
 }
 
-// readGroup reads a group for a plan. If mayAskBroker is false, a group of the broker is an error.
+// readGroup reads a group for a plan. It fails if the broker owns the group and mayAskBroker is false.
 func (pl *Planner) readGroup(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.Inspector.GroupWithOffsets(ctx, id, mayAskBroker)
 	if b := pl.Inspector.Brokers(); inspect.IsAtBroker(err) && b != nil { // the error advises a take

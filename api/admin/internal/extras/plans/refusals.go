@@ -37,7 +37,7 @@ type OutdatedError struct {
 	isMissing bool // the group does not exist
 }
 
-// Difference is an offset that a plan does not expect. The value -1 means that there is no offset.
+// Difference describes a partition whose current offset is not the one that a plan expects. The value -1 means no offset.
 type Difference struct {
 	Partition         entity.TopicPartition
 	Expected, Current int64

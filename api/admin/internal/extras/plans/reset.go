@@ -39,7 +39,7 @@ const (
 	Delete
 )
 
-// Reset asks for a plan that sets or deletes offsets.
+// Reset is a request for a plan that sets or deletes offsets.
 type Reset struct {
 	Group      string
 	Partitions inspect.Selection
@@ -71,8 +71,8 @@ type resetPlanner struct {
 	topicHint func(name string) string          // suggests one of the broker's topics
 }
 
-// PlanReset returns the changes that a request would make. It fails if the group has members that prevent them,
-// unless the request allows that.
+// PlanReset returns the changes that a request would make. It fails if members of the group prevent these changes, unless
+// req.AllowMembers is set.
 func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 	g, err := pl.readGroup(ctx, req.Group, req.MayAskBroker)
 	if err != nil {
@@ -374,7 +374,7 @@ func (p *resetPlanner) change(tp entity.TopicPartition) (*Change, error) {
 	return c, nil
 }
 
-// noteOn returns the note for an exact offset in an existing partition.
+// noteOn returns a warning if a requested offset is outside the log of an existing partition, or if that partition is offline.
 func noteOn(logs lag.Ranges, tp entity.TopicPartition, offset int64) string {
 	log, isKnown := logs[tp.Topic][tp.Number]
 	if !isKnown {

@@ -147,8 +147,9 @@ func (p *restorePlanner) warnIfInGap(at time.Time) {
 	}
 }
 
-// checkWanted refuses a topic that the group has never had, and a partition that does not exist. A plan for the others
-// would hide the typo. A range such as orders:0-5 may well include partitions without offsets, so these only get a warning.
+// checkWanted refuses a request for a topic that the group has never had, or for a partition that does not exist. A plan for only
+// the valid partitions would hide the typo. An existing partition without offsets only causes a warning, because a range such as
+// orders:0-5 may well include one.
 func (p *restorePlanner) checkWanted() error {
 	if len(p.wanted) == 0 || len(p.Events) == 0 || p.isOneOfMany {
 		return nil

@@ -31,7 +31,7 @@ const (
 	beforeChosen              // before the changes in Restore.chosen, which an undo of many groups has chosen
 )
 
-// Restore asks for a plan that brings earlier offsets back.
+// Restore is a request for a plan that brings back a group's earlier offsets.
 type Restore struct {
 	Group      string
 	Partitions inspect.Selection

@@ -139,8 +139,8 @@ func (pl *Planner) checkMany(ctx context.Context, req *RestoreMany) error {
 	return nil
 }
 
-// knownGroups returns the sorted ids of all groups that exist or have events. It first waits until the history has their latest
-// changes.
+// knownGroups returns the sorted ids of all groups that exist or have events. It first waits until the history contains the
+// latest changes of the groups.
 func (pl *Planner) knownGroups(ctx context.Context, req *RestoreMany, report func(Report) error) (ids []string, err error) {
 	n := pl.Inspector.Node()
 	if inspect.IsWatching(n) {

@@ -69,8 +69,8 @@ func (p *restorePlanner) holeAt(at time.Time) (_ risk, isInHole bool) {
 	return risk{cause, advice}, true
 }
 
-// checkIdentities adds the risks of topics that may have been created again. If a topic certainly was, its targets keep only
-// their offsets: the leader epoch and the metadata describe the records of the old topic.
+// checkIdentities adds the risks of topics that may have been created again. If a topic was certainly created again, its targets
+// keep only their offsets, because their leader epoch and metadata describe the records of the old topic.
 func (p *restorePlanner) checkIdentities(targets map[entity.TopicPartition]restore.Target) {
 	identities := restore.Identities(p.Events, targets, offsetsByPartition(p.Committed), func(topic string) [16]byte { return p.topics[topic].ID })
 	byTopic := map[string]restore.Identity{}

@@ -180,8 +180,8 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 	return nil
 }
 
-// restoresOnlyMetadata reports whether a target has the current offset with other metadata. Some applications keep their state
-// there, with a constant offset that need not be in the log.
+// restoresOnlyMetadata reports whether a target has the current offset, but different metadata. Some applications keep their
+// state in the metadata. They commit it with a constant offset, which need not exist in the log.
 func restoresOnlyMetadata(t restore.Target, now *cluster.Offset) bool {
 	return now != nil && now.Offset == t.Offset && t.Metadata != "" && t.Metadata != now.Metadata
 }

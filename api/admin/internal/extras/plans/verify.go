@@ -27,7 +27,8 @@ func (pl *Planner) verify(ctx context.Context, id string, patience time.Duration
 	return inspect.VerifyWatcher(ctx, n, patience, id)
 }
 
-// verified is the result of one shared call, with the groups of all its callers.
+// verified is the result of one call of inspect.VerifyWatcher that several callers share. ids lists the groups of all these
+// callers.
 type verified struct {
 	ids []string
 	err error

@@ -97,8 +97,8 @@ type Mark struct {
 	IsLabelLeft bool
 }
 
-// Marks returns a mark for each event. If labels would overlap, the earlier element keeps its label. Of several marks
-// at one position, only the first remains.
+// Marks returns a mark for each event. If two labels would overlap, only the event that comes first in events keeps its label. If
+// several marks have the same position, only the first one remains.
 func (a Axis) Marks(events []Event) (marks []Mark) {
 	const percentPerCharacter = 1.3 // in the narrowest window that shows all labels
 	var labels [][2]Percent

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Point is a value at a time. At a gap, the line ends until the next value.
+// Point is a value at a time. If IsGap is set, the line is interrupted until the next value.
 type Point struct {
 	At, Value int64
 	IsGap     bool
@@ -144,7 +144,8 @@ type scale struct {
 	steps     int
 }
 
-// newScale returns a scale of about three steps. The function round returns the next round step.
+// newScale returns a scale with about three steps between low and high. The function round turns a step size into the next round
+// number.
 func newScale(low, high int64, round func(float64) float64) scale {
 	step := round(max((float64(high)-float64(low))/3, 1, math.Abs(float64(high))/1e12))
 	first := math.Floor(float64(low)/step) * step
