@@ -148,8 +148,8 @@ func (m *Machine) writeTombstones(e *entry, out *output) {
 	}
 }
 
-// isSubscribed reports whether any member subscribes to the topic, or might do so because the subscriptions are unknown. The
-// group keeps its offsets for such a topic.
+// isSubscribed reports whether any member subscribes to the topic. If the subscriptions are unknown, it is true only for a group
+// with the protocol type "consumer". The group keeps its offsets for such a topic.
 func isSubscribed(g members, topic string) bool {
 	is, known := g.Subscribes(topic)
 	return is || !known && g.ProtocolType() == kind.ConsumerProtocol

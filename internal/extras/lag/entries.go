@@ -19,8 +19,8 @@ type entry struct {
 	shareLag  int64 // the lag that the broker reports; only in a share group
 }
 
-// role says whether the records after an entry's offset count as lag, as unassigned, or as both. It depends on the group's
-// members.
+// role says how the records after an entry's offset count: as lag, as unassigned, as both, or as unknown. It mostly depends on
+// the group's members.
 type role int64
 
 const (

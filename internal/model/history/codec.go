@@ -55,7 +55,7 @@ const (
 	fieldLeftBecause // follows its fieldLeft
 )
 
-// maxText is the maximum size in bytes of each text in an event that comes from a client.
+// maxText is the maximum size in bytes of each text in an event. The limit is needed because clients choose some of the texts.
 const maxText = 1024
 
 // AppendEvent appends the stored form of an event. It truncates each text to maxText bytes. It keeps at most maxMetadata bytes of

@@ -1,7 +1,7 @@
 package history
 
 // IsSame reports whether two positions have the same offset, leader epoch and metadata. Their topic ids must also be equal,
-// unless one of them is unknown. IsSame ignores the time of the commit.
+// unless one of them is unknown. If both offsets are None, only the metadata counts. IsSame ignores the time of the commit.
 func (p Position) IsSame(other Position) bool {
 	if p.Offset == None && other.Offset == None {
 		return p.Metadata == other.Metadata

@@ -20,8 +20,8 @@ type Plan struct {
 }
 
 // End ends a hanging transaction with a marker, like Kafka's tool kafka-transactions. The marker must not end the producer's next
-// transaction instead. So if the producer's transactional id is known, End pauses the producer while it writes the marker. If the
-// write fails but the marker may still arrive, End fences the producer.
+// transaction instead. So End pauses the producer while it writes the marker, and fences it if the write fails but the marker may
+// still arrive. It can do both only if kcoord knows the producer's transactional id.
 func (f *Finder) End(ctx context.Context, plan Plan, commit bool) error {
 	h, err := f.planned(ctx, plan)
 	if err != nil {

@@ -16,8 +16,9 @@ func (b *broker) listenerNames() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(controllers, name) })
 }
 
-// sameListeners compares the listener names of the coordinator brokers with those of the data brokers. The names must match,
-// because a broker refers a client to the coordinator's listener that has the same name as the one that the client used.
+// sameListeners compares the listener names of the coordinator brokers with those of the data brokers. The coordinator brokers
+// need every listener name of the data brokers, because a broker refers a client to the coordinator's listener that has the same
+// name as the one that the client used.
 func (c *checker) sameListeners(s *survey) {
 	known := s.brokers.where(hasSettings)
 	lacks := func(name string) func(*broker) bool {

@@ -181,8 +181,8 @@ func (s *segmentReader) holds(offset int64) bool {
 	return offset >= s.segment.Base && offset-s.segment.Base <= math.MaxInt32
 }
 
-// skip passes over invalid bytes at a position, and returns the position of the next valid batch. The argument size is the size
-// of the invalid batch, or 0 if it is not known.
+// skip passes over invalid bytes at a position. It returns the position of the next valid batch, or the size of the file if none
+// follows. The argument size is the size of the invalid batch, or 0 if it is not known.
 func (s *segmentReader) skip(position, size int64, problem string) (int64, error) {
 	if s.end < 0 {
 		s.end = s.dataEnd()

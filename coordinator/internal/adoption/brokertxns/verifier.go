@@ -3,11 +3,12 @@
 //
 // The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds, and when
 // the producer ends its transaction. The Verifier asks the broker's coordinator only about writes that it has not seen added, and
-// uses the request that a broker would send. It refuses a write only if that coordinator says so. If the coordinator does not
-// answer, the write is allowed, because Kafka, too, continues an open transaction without its coordinator.
+// uses the request that a broker would send. It refuses a write if that coordinator says so. A missing answer is no reason to
+// refuse, because Kafka, too, continues an open transaction without its coordinator.
 //
 // A write can also be delayed on its way from kcoord to the broker. So the Verifier counts the writes in flight, and tells the
-// id's shard if one may arrive after the end of its transaction.
+// id's shard if one may arrive after the end of its transaction. If the shard cannot store that, the request gets
+// NOT_COORDINATOR.
 package brokertxns
 
 import (

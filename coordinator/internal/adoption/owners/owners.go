@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// maxHold limits how long a request waits for a change of owner. It is shorter than all of Kafka's default session timeouts.
+	// maxHold limits how long a request waits for a change of owner. It is below the shortest session timeout that Kafka's
+	// defaults allow.
 	maxHold = 5 * time.Second
 	// maxID is the length of the longest id that a record can hold.
 	maxID = 1<<15 - 1
