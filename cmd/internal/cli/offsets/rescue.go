@@ -23,7 +23,7 @@ import (
 // importFolders copies the offsets in the folders of a stopped cluster to kcoord.
 func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, paths []string) error {
 	if strings.HasSuffix(strings.ToLower(paths[0]), ".csv") {
-		return usererror.Errorf("%s is no folder of a broker: to load a CSV file, use `kcoord offsets reset --all-groups --from-file`", paths[0])
+		return usererror.Errorf("%s is no folder of a broker: to load a CSV file, use `kcoord offsets reset [GROUP] --from-file FILE`", paths[0])
 	}
 	folders, err := cli.OpenFolders(paths, logdir.OffsetsTopic, logdir.TransactionsTopic)
 	if err != nil {

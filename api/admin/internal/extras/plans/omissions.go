@@ -20,7 +20,7 @@ import (
 // An omission is a selected group that gets no plan, although the accident that is being undone may have changed it. A warning
 // gives the reason. Scripts do not read warnings, so each such group is also reported as refused, unless the request is forced.
 
-var errOmitted = errors.New("kcoord cannot tell whether it needs a change: to leave it unchanged, add --force")
+var errOmitted = errors.New("kcoord cannot tell whether it needs a change: check its history, or select the other groups with --pattern")
 
 // reportOmissions reports one refusal for each selected group that gets no plan. For a forced request, it lists these groups in
 // one warning instead.
