@@ -266,8 +266,8 @@ func (m *Machine) noteAccepted(e *entry, recs []state.Record) {
 	}
 }
 
-// notePassage updates Machine.checked for a group that the broker owns. It records whether the transactional commits that kcoord
-// has forwarded to that group named a member.
+// notePassage updates Machine.checked for a group that the broker owns. kcoord passes transactional commits on to such a group,
+// and notePassage records whether one of them lacked a member id.
 func (m *Machine) notePassage(e *entry) {
 	switch seen := e.own.TxnCommits(); {
 	case !seen.WithoutMember.IsZero():

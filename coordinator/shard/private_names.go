@@ -19,9 +19,8 @@ func (p *privateNames) add(key []byte) {
 	}
 }
 
-// prefixes returns the key prefixes of the private records that must be loaded with a group or transactional id. The log's index
-// does not find these records, because it assigns them to no group or id. If the argument samples is not nil, the result includes
-// it as one more prefix.
+// prefixes returns the key prefixes of kcoord's own records about a group or transactional id. A load must read them by prefix,
+// because the log's index covers only Kafka's records. The argument samples is the prefix of the offset samples, or nil.
 func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []byte) (all [][]byte) {
 	if p.mayHave(log, id) {
 		all = ownership.Prefixes(id)

@@ -29,7 +29,7 @@ func Document(w io.Writer) error {
 	d.line("kcoord does not start if a value is not allowed, or if a key is unknown. An unknown key in the environment or in the broker's file is")
 	d.line("an error only if it looks misspelt. In YAML, paths are relative to the file's folder. kcoord does not expand variables, but")
 	d.line("properties files can use Kafka's config providers `env`, `file` and `dir`. All files have [limits of size and nesting](limits.md).")
-	d.line("A whole value in YAML can be `${properties:KEY}`. It then follows that key of the properties file, such as the broker's `ssl.keystore.password`.")
+	d.line("In YAML, `${properties:KEY}` stands for the value of that key in the properties file, such as the broker's `ssl.keystore.password`. It must be the setting's whole value.")
 	d.line("A key with `listener.name.NAME.` falls back to the general one. If the file has neither, a setting of the same name has its default.")
 	d.line("")
 	d.line("Save files as UTF-8, or as UTF-16 with a byte order mark. kcoord refuses a value in another encoding, and a value in YAML that begins with `*`")

@@ -41,7 +41,8 @@ type API struct {
 	Deletes bool
 	// Optional: some brokers do not have the API. It is announced only if the broker announces it.
 	Optional bool
-	// IsOpaque: only brokers send the request, and only a sidecar forwards it.
+	// IsOpaque marks an API that only brokers use. A sidecar forwards its requests without decoding them, and a gateway
+	// refuses them.
 	IsOpaque bool
 }
 

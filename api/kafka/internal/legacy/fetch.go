@@ -123,7 +123,7 @@ func requested(partitions []*fetchPartition) (sum int64) {
 	return sum
 }
 
-// behind returns the partitions that have no message yet, although the broker has later offsets.
+// behind returns the partitions for which this fetch has got no message, although their offset is below the high watermark.
 func behind(partitions []*fetchPartition) []*fetchPartition {
 	return slices.DeleteFunc(slices.Clone(partitions), func(p *fetchPartition) bool {
 		return p.done || !p.answered || p.offset >= p.result.HighWatermark

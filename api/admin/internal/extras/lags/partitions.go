@@ -222,7 +222,7 @@ func (l *Logs) linesOf(ctx context.Context, logs lag.Ranges, groups [][]Partitio
 	return lines
 }
 
-// findSome answers the queries for single groups, within a time limit.
+// findSome looks up the ages of records for a call about one group or a few groups. It has a time limit.
 func (l *Logs) findSome(ctx context.Context, queries []timeline.Query) []*timeline.Line {
 	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout/2)
 	defer cancel()
