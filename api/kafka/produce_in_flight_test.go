@@ -37,9 +37,19 @@ func (w *inFlightCounter) Txn(req txn.Request, reply func(txn.Response, error)) 
 // of topic t.
 func newCountingServer(t *testing.T) (s *testServer, w *inFlightCounter, c *client, p *kmsg.InitProducerIDResponse) {
 	t.Helper()
+	return newCountingServerWith(t, nil)
+}
+
+// newCountingServerWith lets another coordinator serve the groups, unless it is nil. A test must not replace it later, because
+// the connections read it.
+func newCountingServerWith(t *testing.T, groups Coordinator) (s *testServer, w *inFlightCounter, c *client, p *kmsg.InitProducerIDResponse) {
+	t.Helper()
 	s = newNodeServer(t, asKafka)
+	if groups == nil {
+		groups = s.srv.o.Node
+	}
 	w = &inFlightCounter{s.srv.o.Node, make(chan struct{}, 9), make(chan txn.EndWrite, 9)}
-	s.srv.singleRole.Node, s.srv.produce.Transactions = testNode{s.srv.o.Node, w}, w
+	s.srv.singleRole.Node, s.srv.produce.Transactions = testNode{groups, w}, w
 	s.topic("t")
 	c = s.client()
 	p = begin(c, "x")
@@ -69,7 +79,8 @@ func (w *inFlightCounter) expect(t *testing.T, lost bool) {
 
 // TestProduceEndIsReported checks that the transaction's shard learns how each Produce before version 12 has ended.
 func TestProduceEndIsReported(t *testing.T) {
-	s, w, c, p := newCountingServer(t)
+	groups := newRecordingCoordinator(parkAll)
+	s, w, c, p := newCountingServerWith(t, groups)
 	b := s.fakeBroker(t)
 	x, none := "x", [16]byte{}
 	for _, topics := range [][]kmsg.ProduceRequestTopic{
@@ -89,8 +100,6 @@ func TestProduceEndIsReported(t *testing.T) {
 	w.expect(t, true) // the record may have been written or not
 
 	b.stopAnswering()
-	groups := newRecordingCoordinator(parkAll)
-	s.srv.singleRole.Node = testNode{groups, w}
 	c = s.client()
 	before := c.send(4, heartbeatOf("g"))
 	slow := <-groups.parked // this parked request keeps the connection open
@@ -112,11 +121,10 @@ func TestProduceEndIsReported(t *testing.T) {
 // TestProduceEndAfterClientReset checks that kcoord still waits for the broker's response after the client has reset
 // its connection.
 func TestProduceEndAfterClientReset(t *testing.T) {
-	s, w, _, p := newCountingServer(t)
+	groups := newRecordingCoordinator(parkAll)
+	s, w, _, p := newCountingServerWith(t, groups)
 	b := s.fakeBroker(t)
 	b.stopAnswering()
-	groups := newRecordingCoordinator(parkAll)
-	s.srv.singleRole.Node = testNode{groups, w}
 	x := "x"
 	c := s.client()
 	remote := c.nc.LocalAddr().String()
