@@ -3,6 +3,7 @@ package liveness
 
 import (
 	"net"
+	"sync/atomic"
 	"time"
 )
 
@@ -35,7 +36,7 @@ type silence struct {
 func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 	_ = socket.SetKeepAliveConfig(keepAlive) // fails only if the connection has ended
 	c := &watchedSocket{TCPConn: socket, restoreBackoff: limitBackoff(socket)}
-	watch := silenceWatch{
+	c.watch = &silenceWatch{
 		probeClient:  c.probeClient,
 		isClientAway: c.isClientAway,
 		read:         func() (silence, error) { return silenceOf(socket) },
@@ -46,7 +47,7 @@ func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 			}
 		},
 	}
-	watch.checkAfter(suspicion, false)
+	c.watch.checkAfter(suspicion, false)
 	return c
 }
 
@@ -54,16 +55,20 @@ func CloseWhenSilent(socket *net.TCPConn, onSilence func()) net.Conn {
 type watchedSocket struct {
 	*net.TCPConn
 	User
+	watch          *silenceWatch
 	restoreBackoff func()
 }
 
 // Socket lets a wire.Reader splice and make raw system calls.
 func (c *watchedSocket) Socket() *net.TCPConn { return c.TCPConn }
 
-// Close restores the kernel's usual limit for the retransmission backoff, which CloseWhenSilent has lowered, and closes the
-// socket. Linux drops a closed socket as soon as its backoff reaches that limit. So with the lower limit, a throttling broker
-// would have less time to read the last requests.
+// Close ends the watch, and closes the socket.
 func (c *watchedSocket) Close() error {
+	c.watch.timer.Load().Stop()
+	c.client.Store(nil) // the runtime may keep a stopped timer until it is due, and the timer refers to c
+
+	// Linux drops a closed socket as soon as its retransmission backoff reaches the limit. So with the lower limit of
+	// CloseWhenSilent, a throttling broker would have less time to read the last requests.
 	c.restoreBackoff()
 	return c.TCPConn.Close()
 }
@@ -75,10 +80,15 @@ type silenceWatch struct {
 	probeClient  func(isOn bool)
 	isClientAway func() bool
 	end          func()
+	timer        atomic.Pointer[time.Timer] // runs the next check
 }
 
-func (w silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
-	time.AfterFunc(delay, func() {
+func (w *silenceWatch) after(delay time.Duration, check func()) {
+	w.timer.Store(time.AfterFunc(delay, check))
+}
+
+func (w *silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
+	w.after(delay, func() {
 		switch s, err := w.read(); {
 		case err != nil: // the connection is closed
 		case s.length < suspicion:
@@ -100,9 +110,9 @@ func (w silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
 
 // awaitClient keeps a silent connection open as long as its client is unreachable too. Once the client is back, the peer gets
 // another maxSilence to answer.
-func (w silenceWatch) awaitClient() {
+func (w *silenceWatch) awaitClient() {
 	if w.isClientAway() {
-		time.AfterFunc(recheck, w.awaitClient)
+		w.after(recheck, w.awaitClient)
 		return
 	}
 	w.checkAfter(maxSilence-recheck, false)

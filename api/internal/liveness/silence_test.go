@@ -31,7 +31,7 @@ func TestSilenceWatch(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began, ended := time.Now(), make(chan time.Duration)
-			silenceWatch{
+			watch := silenceWatch{
 				read: func() (silence, error) {
 					if time.Since(began) > 5*time.Minute {
 						close(ended)
@@ -42,7 +42,8 @@ func TestSilenceWatch(t *testing.T) {
 				probeClient:  func(bool) {},
 				isClientAway: func() bool { return time.Since(began) < tc.clientReturns },
 				end:          func() { ended <- time.Since(began) },
-			}.checkAfter(0, false)
+			}
+			watch.checkAfter(0, false)
 			if got := <-ended; got != tc.ends {
 				t.Errorf("%s: ended after %v, want %v", name, got, tc.ends)
 			}
