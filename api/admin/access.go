@@ -62,7 +62,7 @@ func (a Access) serverOptions() []grpc.ServerOption {
 
 // identity is the result of authentication.
 type identity struct {
-	principal   string         // of a token or a certificate; otherwise ""
+	principal   string         // the name from the caller's token or certificate; "" if it has neither
 	local       localuser.User // the zero value unless the kernel has identified the caller
 	mayWrite    bool
 	isForwarded bool // another node has checked the caller
@@ -204,8 +204,8 @@ func (id identity) checkWrite() error {
 const UserKey = "kcoord-user-bin"
 
 // userOf returns the operating system user who made a call. It prefers the user that the kernel reports to the name that the
-// client sends. But root and kcoord's own user may send another name, as they do under sudo, because they could edit the log
-// anyway.
+// client sends. The exceptions are root and kcoord's own user: they may send another name, as they do under sudo. kcoord trusts
+// them because they could edit the log anyway.
 func userOf(ctx context.Context) string {
 	claimed, verified := header(ctx, UserKey), identityOf(ctx).local
 	if verified.Name == "" || verified.OwnsData() && claimed != "" {

@@ -42,8 +42,8 @@ type backups struct {
 func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backups_SaveBackupServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// Any reply from a shard proves that this node is still the leader, and therefore has all acknowledged records. The probe is
-	// an Inspect request, which does not depend on the group's owner. So a backup needs no broker.
+	// A backup must have all acknowledged records, which is certain only on the leader. Any reply from a shard proves that this
+	// node still leads. The shard answers an Inspect request whoever owns the group, so a backup needs no broker.
 	probe := ownership.Inspect{Name: entity.Name{Kind: entity.Group, ID: "kcoord-backup"}}
 	if _, err := inspect.AskGroup[group.Response](ctx, b.coordinator, probe); err != nil {
 		return err
@@ -53,8 +53,8 @@ func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backup
 	default:
 		return status.Errorf(codes.ResourceExhausted, "%d other backups are being saved: wait for them, or stop them", maxSaving)
 	}
-	// Send blocks while the client does not read. So another goroutine reads the log, which lets it release the log when the
-	// leader's term ends.
+	// Send blocks while the client does not read. So the log is read on another goroutine, which can release the log when this
+	// node's term as the leader ends.
 	w := &chunkWriter{ctx: ctx, draining: b.draining, chunks: make(chan *adminpb.SaveBackupResponse)}
 	var failure error
 	go func() {

@@ -25,7 +25,7 @@ func (t *transactions) addOpenAtBroker(ctx context.Context, resp *adminpb.ListOp
 
 // describeOpen describes those of the broker's transactions that are still open, the oldest first. After an error, some are missing.
 func describeOpen(ctx context.Context, b *topicinfo.Client, ids []string) (open []*adminpb.DescribedTransaction, err error) {
-	if len(ids) == 0 { // DescribeTxns would describe all ids
+	if len(ids) == 0 { // without ids, DescribeTxns would describe all of them
 		return nil, nil
 	}
 	described, err := b.DescribeTxns(ctx, ids...)

@@ -7,7 +7,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/clients"
 )
 
-// Listener knows the Kafka clients. It is a *kafka.Server.
+// Listener provides the lists of Kafka clients. *kafka.Server implements it.
 type Listener interface {
 	Clients() []clients.Connected
 	OldClients() *clients.Registry

@@ -19,7 +19,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// maxRecalled limits the reads of the history: DescribeGroups skips them if a request names more groups than this.
+// maxRecalled is the largest number of groups in a request for which DescribeGroups also reads their history.
 const maxRecalled = 100
 
 // DescribeGroups describes each group.

@@ -22,7 +22,8 @@ const (
 	// maxDismissed limits how many events can be dismissed for one group at once. A real plan stays below it, because a read of
 	// the group's history returns fewer events.
 	maxDismissed = 50_000
-	// dismissalWriters is the number of concurrent writes of dismissals. They let many groups share one sync of the disk.
+	// dismissalWriters is the number of dismissals that are written concurrently. Concurrent writes let many groups share one
+	// disk sync.
 	dismissalWriters = 64
 )
 

@@ -213,10 +213,10 @@ func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *a
 	}) {
 		return refuse("a group has refused its offsets")
 	}
-	// The offsets may have been refused without an event: events can be lost, and a refusal by the broker causes none. But a
-	// producer adds the group's partition to the transaction before it sends offsets. So look for a group's partition that is in
-	// the transaction and has no offsets. One such case is normal: with transaction version 1, a commit to a group of the broker
-	// also adds a shard of kcoord, which gets no offsets.
+	// The offsets may have been refused although no event shows it: events can be lost, and a refusal by the broker causes none.
+	// But a producer adds the group's partition of __consumer_offsets to the transaction before it sends offsets. So look for
+	// such a partition that is in the transaction and has no offsets. That is normal in one case: with transaction version 1, a
+	// commit to a group of the broker also adds a shard of kcoord, which gets no offsets.
 	groups, err := t.groupsByShard(ctx, x)
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ const (
 )
 
 var (
-	// Clients of other releases recognize these two errors by their text, so it must not change.
+	// Clients from other kcoord releases recognize errNoLeader and errLeaderLost by their text, so the text must not change.
 	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
 	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 	errOldLeader  = status.Error(codes.Unimplemented, "the quorum's leader runs an older release of kcoord, which lacks this call: upgrade it, or choose another leader with kcoord quorum transfer")
@@ -96,7 +96,7 @@ func belongsTo(method string, service *grpc.ServiceDesc) bool {
 	return strings.HasPrefix(method, "/"+service.ServiceName+"/")
 }
 
-// isLocal reports whether a method is about the node that gets the call.
+// isLocal reports whether a method concerns only the node that receives the call. Such a call is not forwarded to the leader.
 func isLocal(method string) bool {
 	return strings.HasPrefix(method, "/grpc.") || belongsTo(method, &adminpb.Node_ServiceDesc) || belongsTo(method, &adminpb.Clients_ServiceDesc) ||
 		belongsTo(method, &adminpb.Settings_ServiceDesc) || belongsTo(method, &adminpb.Status_ServiceDesc)

@@ -29,7 +29,7 @@ type groups struct {
 	lags        *lags.Service
 	log         zerolog.Logger
 	draining    <-chan struct{}
-	watching    chan struct{} // one element for each open stream
+	watching    chan struct{} // has an element for each open WatchGroup stream
 }
 
 func (g *groups) each(ctx context.Context, req group.Request) ([]group.Response, error) {

@@ -45,7 +45,7 @@ func (h *historyService) ListGroupEvents(ctx context.Context, req *adminpb.ListG
 	}
 	q := history.Query{Kinds: kinds}
 	if len(req.GetPartitions()) == 0 && (!q.HasKind(history.Progress) || len(kinds) == 1 && limit == 1) {
-		q.Last = limit + 1 // nothing is thinned, and the extra event shows that the list is cut
+		q.Last = limit + 1 // no samples need to be thinned out; the extra event shows whether the list is truncated
 	}
 	if req.GetSinceMs() != 0 {
 		q.Since = time.UnixMilli(req.GetSinceMs())

@@ -36,7 +36,8 @@ const defaultHistoryLimit = 1000
 // maxChanges limits the total number of offset changes in a list of events. The limit does not apply to the latest event.
 const maxChanges = 200_000
 
-// listEvents returns at most limit events. It thins the samples first, and then leaves out the oldest events.
+// listEvents returns at most limit events. If there are too many, it first drops some of the periodic offset samples, and then
+// the oldest events.
 func listEvents(events []history.Event, limit int) *adminpb.ListGroupEventsResponse {
 	samples, widest, room := 0, 1, maxChanges
 	for _, e := range events {

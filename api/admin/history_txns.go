@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxTxnRecords limits the history records that are read for one transactional id. Even a month of refusals of its producer
-	// writes fewer.
+	// maxTxnRecords limits the history records that are read for one transactional id. Even a producer that is refused for a
+	// whole month causes fewer records.
 	maxTxnRecords = 4096
 	// maxTxnEvents limits the events that Of returns.
 	maxTxnEvents = 256
@@ -79,7 +79,7 @@ func (r txnHistory) addDepartures(ctx context.Context, events []txn.Event, conve
 
 // Fences returns the latest fences and refusals of all ids, the latest first.
 func (r txnHistory) Fences(ctx context.Context, limit int, withoutRestarts bool, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
-	q := history.Query{Last: limit + 100} // some records are left out below, and a repeated event has several
+	q := history.Query{Last: limit + 100} // 100 extra, because some records are dropped below, and a repeated event has several
 	if withoutRestarts {
 		q.Kinds = []history.Kind{history.ProducerEvent}
 		inMemory = slices.DeleteFunc(inMemory, func(ev txn.Event) bool { return ev.Rule == txn.RuleInit || ev.Rule == txn.RuleRotated })

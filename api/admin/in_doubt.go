@@ -62,8 +62,9 @@ func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.In
 	})
 }
 
-// selectDoubts returns the transaction in doubt that a transactional id or a producer id identifies, if there is one. It fails if
-// the arguments could also mean another transaction. If there is no match, it fails only if the transactional id is empty.
+// selectDoubts returns the transaction in doubt that a transactional id or a producer id identifies. It fails if the arguments
+// could also mean another transaction. If nothing matches, the result is empty. But without a transactional id, a missing match
+// is an error.
 func (t *transactions) selectDoubts(ctx context.Context, id string, producer *int64) ([]coordinator.InDoubt, error) {
 	if id != "" && len(t.storedDoubts(id, producer)) == 0 {
 		return nil, nil
@@ -132,7 +133,7 @@ func (t *transactions) endDoubt(ctx context.Context, plan *adminpb.AbortPlan, co
 		return status.Errorf(codes.FailedPrecondition, "the transaction of producer id %d was not %s, because it has changed or ended since the plan: see kcoord txns in-doubt",
 			plan.GetProducerId(), outcome(commit))
 	}
-	if x.TransactionalID != "" { // the decision counts even without its event
+	if x.TransactionalID != "" { // add an event to the id's history; the decision stands even if that fails
 		_, _ = inspect.AskTxn[txn.Result](ctx, t.coordinator,
 			txn.DoubtEnded{Client: caller(ctx), User: userOf(ctx), TransactionalID: x.TransactionalID, Producer: x.Producer, Commit: commit})
 	}

@@ -53,7 +53,7 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	}
 	if nextPage == nil && req.GetBroker() {
 		atBroker := g.lags.ListAtBroker(ctx, inspect.GroupFilter{States: list.States, Types: list.Types, Pattern: pattern}, req.GetLag())
-		own = slices.DeleteFunc(own, func(l group.Listed) bool { return atBroker.Has(l.ID) }) // it was given back meanwhile
+		own = slices.DeleteFunc(own, func(l group.Listed) bool { return atBroker.Has(l.ID) }) // a group in both lists was given back meanwhile
 		judge.Unwatched = atBroker.Unwatched
 		resp.BrokerGroups = g.listedGroups(req, judge, atBroker.Groups, true)
 		resp.DeletedGroups, resp.BrokerUnknown = validTexts(atBroker.Deleted), errorText(atBroker.Err)
@@ -72,7 +72,7 @@ func (g *groups) onlyRefused(pattern *regexp.Regexp) (found []group.Listed) {
 	if node == nil {
 		return nil
 	}
-	report, _ := node.MemberChecks() // the list of the other groups fails for the same reasons
+	report, _ := node.MemberChecks() // after an error, listing the other groups fails too, and reports it
 	for _, checked := range report.Groups {
 		if checked.Denied > 0 && !checked.Refusals.IsGuarded && !node.HasGroup(checked.ID) && (pattern == nil || pattern.MatchString(checked.ID)) {
 			found = append(found, group.Listed{ID: checked.ID, State: "Dead"})
@@ -91,7 +91,7 @@ func (g *groups) listedGroups(req *adminpb.ListGroupsRequest, judge lags.Judge, 
 		all[i] = listedGroup(&l)
 		switch {
 		case !req.GetLag():
-			all[i].Members = 0 // the API counts them only with the lag
+			all[i].Members = 0 // the API reports the number of members only together with the lag
 		case judge.Node != nil:
 			addVerdict(all[i], judge.Verdict(&l))
 		}

@@ -133,7 +133,7 @@ func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
 	const perResponse = 1000             // stays far below the 4 MiB that gRPC clients accept by default
 	const gather = 20 * time.Millisecond // otherwise each step of each move would have its own response
 	for {
-		interrupted := waitFor(stream.Context(), draining, q.changed) // even then, the queue may have results
+		interrupted := waitFor(stream.Context(), draining, q.changed) // even after an interruption, send the results that are queued
 		q.mu.Lock()
 		unsent, isOver, err := q.unsent, q.isOver, q.err
 		q.unsent = nil

@@ -19,8 +19,9 @@ type Tokens struct {
 
 	mu     sync.Mutex
 	byHash map[tokenHash]token
-	// hadWriter is true if a token has had the role write since the start. It stays true until a restart. While it is false, the
-	// operators of this machine may get in without a token. A revoked token or an unreadable file must not allow that again.
+	// hadWriter is true if a token has had the role write since kcoord started. While it is false, the operators of this machine
+	// may call the API without a token. It stays true until a restart, so that a revoked token or an unreadable file does not
+	// give them that access back.
 	hadWriter bool
 }
 

@@ -76,7 +76,7 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 		resp.BrokerTransactions, resp.BrokerUnknown = t.listedTxns(atBroker, true), errorText(brokerErr)
 	}
 	if req.GetBypasses() && len(listed) > 0 && errors.As(brokerErr, &inspect.UnlistedError{}) {
-		resp.BypassUnknown = resp.BrokerUnknown // the same request would wait for the same broker again
+		resp.BypassUnknown = resp.BrokerUnknown // do not search for bypasses: that would wait for the same failing broker again
 	} else if req.GetBypasses() {
 		found, err := t.inspector.BypassedAmong(ctx, listed)
 		for _, x := range resp.Transactions {
@@ -107,9 +107,9 @@ func (t *transactions) listedTxns(listed []inspect.ListedTxn, isAtBroker bool) (
 	return all
 }
 
-// addMoveNotes marks two kinds of transactional ids in a list: ids that wait for a change of owner, and ids that are back at the
-// broker but whose producer still needs kcoord. It also adds ids of the second kind to a list of kcoord's own ids. The reason is
-// that operators stop kcoord as soon as that list is empty.
+// addMoveNotes marks two kinds of transactional ids in a list. Ids of the first kind wait for a change of owner. Ids of the
+// second kind are back at the broker, but their producer still needs kcoord. If the list is of kcoord's own ids, addMoveNotes
+// also adds the second kind to it, because operators stop kcoord as soon as that list is empty.
 func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, notes map[string]txn.MoveNotes, resp *adminpb.ListTransactionsResponse) {
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		n := notes[x.TransactionalId]
@@ -202,7 +202,7 @@ func (t *transactions) describe(ctx context.Context, id string) (d *adminpb.Desc
 	if err != nil {
 		return nil, x, err
 	}
-	x.TransactionalID = id // the shard does not repeat an invalid id
+	x.TransactionalID = id // the shard's response omits an invalid id
 	if d, err = t.described(ctx, x); err != nil || !d.Exists {
 		return d, x, err
 	}

@@ -73,7 +73,7 @@ func (v *versions) DescribeVersions(context.Context, *adminpb.DescribeVersionsRe
 }
 
 func refusedDowngrade(r *features.Refusal) *adminpb.RefusedDowngrade {
-	const maxNames = 1000 // each status also makes this call
+	const maxNames = 1000 // keeps the response small, because each status check also calls DescribeVersions
 	if r == nil {
 		return nil
 	}

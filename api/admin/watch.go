@@ -77,7 +77,7 @@ func (g *groups) watchAtBroker(stream grpc.ServerStreamingServer[adminpb.Describ
 	now := described(found)
 	isKnown := found.BrokerFailure() == nil
 	if last == nil || isKnown && !proto.Equal(now, last) {
-		_ = inspect.SyncWatcher(ctx, g.inspector.Node(), found.ID, inspect.ListPatience) // the reader looks up the rebalance next
+		_ = inspect.SyncWatcher(ctx, g.inspector.Node(), found.ID, inspect.ListPatience) // the client will next look up the rebalance in the history
 		if err := stream.Send(now); err != nil {
 			return nil, err
 		}

@@ -31,7 +31,7 @@ var ErrNotTransactional = errors.New("client: the producer has no transactional 
 // For example, kerr.IllegalGeneration means that the group has rebalanced since the call of MetadataOf. With the
 // consumer protocol, this error also matches kerr.StaleMemberEpoch.
 func (t *Transactions) SendOffsets(ctx context.Context, producer *kgo.Client, member ConsumerGroupMetadata, offsets map[string]map[int32]kgo.EpochOffset) error {
-	m, ok := member.(*groupMember) // a wrapper could return the data of another member
+	m, ok := member.(*groupMember) // refuse wrappers, which could return the data of another member
 	if !ok || m == nil {
 		return ErrNoMember
 	}
@@ -70,7 +70,7 @@ func withKafkaError(err error) error {
 			continue
 		}
 		code := int16(r.GetErrorCode())
-		if code == kerr.StaleMemberEpoch.Code { // an application that changes its protocol keeps its error handling
+		if code == kerr.StaleMemberEpoch.Code { // match both protocols' errors, so that error handling survives a switch of the protocol
 			return fmt.Errorf("client: %w (%w)", err, staleEpochError{})
 		}
 		return fmt.Errorf("client: %w (%w)", err, kerr.ErrorForCode(code))

@@ -28,7 +28,7 @@ type Brokers struct {
 	SASL        DialFunc // the broker expects a login
 	Certificate DialFunc // the broker gets a certificate with the tool's subject
 
-	HostACLs func(context.Context) (*hostacl.Set, error) // must be set if one of the others is
+	HostACLs func(context.Context) (*hostacl.Set, error) // must be set if SASL or Certificate is set
 }
 
 // brokerConn implements access.Broker.

@@ -59,7 +59,7 @@ func (s *session) describeCluster(req *kmsg.DescribeClusterRequest) kmsg.Respons
 		leader = status.Leader
 	}
 	resp.EndpointType, resp.ClusterID, resp.ControllerID = controllerEndpoints, s.clusterID, leader.Node
-	listed := map[int32]bool{} // a node with a new disk is two members
+	listed := map[int32]bool{} // lists each node once, although a node with a new disk counts as two members
 	observers := slices.DeleteFunc(slices.Clone(status.Observers), func(m quorum.Member) bool { return m.IsGone })
 	for _, m := range slices.Concat([]quorum.Member{leader, status.Self}, status.Voters, observers) {
 		if e, ok := m.Endpoint(ListenerName); ok && !listed[m.Node] {

@@ -7,7 +7,7 @@
 //
 // A node can read and change all data. So the port needs TLS, unless it is on loopback, and it recognizes nodes by their
 // certificates. Without TLS, the kernel must say that the other side is one of kcoord's operators: see package localuser.
-// The same rules apply to the connections that it opens. No broker takes part in this, so replication and
+// The same rules apply to the connections that the port opens. No broker takes part in these checks, so replication and
 // auto-join work while the brokers are down.
 //
 // Other clients are tools, and get only Kafka's requests. The port asks a broker about a tool's rights, on a connection
@@ -27,8 +27,9 @@
 //
 // # Differences from Kafka
 //
-//   - During an election, DescribeCluster names the node that answers, because Kafka's tool gives up after -1.
-//   - RemoveRaftVoter gets INVALID_REQUEST if no majority of the remaining voters works. Kafka loses its leader.
+//   - During an election, DescribeCluster names the node that answers, because Kafka's tool gives up if the controller id is -1.
+//   - RemoveRaftVoter gets INVALID_REQUEST unless a majority of the remaining voters is working. Kafka removes the voter
+//     anyway, and loses its leader.
 //   - UpdateRaftVoter may name the leader. In Kafka, that ends the leader's process.
 //   - UnregisterController is not served. kcoord quorum remove does its work.
 package controller

@@ -33,7 +33,7 @@ func (p *Port) SetNodes(principals []string) { p.nodes.Store(&principals) }
 func (p *Port) checkNode(conn net.Conn) error {
 	secure, hasTLS := conn.(*ssl.Conn)
 	if !hasTLS {
-		if !localuser.IsSupported && !p.options.Authorize { // macOS is meant for trials, such as the demo
+		if !localuser.IsSupported && !p.options.Authorize { // systems such as macOS cannot identify the user, and are only for trials such as the demo
 			return nil
 		}
 		_, err := localuser.Operator(conn)

@@ -39,9 +39,9 @@ type Options struct {
 
 	// Authorize is true if a broker authorizes the requests of tools.
 	Authorize bool
-	// Nodes lists the certificates that belong to nodes, each by its principal or by "URI:" and an alternative name. If Nodes is
-	// empty, every trusted certificate belongs to a node, unless Authorize is set. In that case, only certificates with this
-	// node's own subject do.
+	// Nodes lists the certificates that belong to nodes, each by its principal or by "URI:" and a subject alternative name. If
+	// Nodes is empty, the default depends on Authorize. Without Authorize, every trusted certificate belongs to a node. With
+	// Authorize, only certificates with this node's own subject do.
 	Nodes []string
 }
 

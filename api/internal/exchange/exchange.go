@@ -42,7 +42,7 @@ func Do(nc net.Conn, req kmsg.Request, resp kmsg.Response, o Options) error {
 		format = kmsg.NewRequestFormatter(kmsg.FormatterClientID(*o.ClientID))
 	}
 	frame := format.AppendRequest(make([]byte, 0, 256), req, o.CorrelationID)
-	if _, err := nc.Write(frame); err != nil && !WasClosed(err) { // after a close, the read may find a TLS alert
+	if _, err := nc.Write(frame); err != nil && !WasClosed(err) { // if the broker has closed, read anyway: a TLS alert may say why
 		return err
 	}
 	body, err := readResponse(nc, o)
@@ -74,7 +74,7 @@ func readResponse(nc net.Conn, o Options) ([]byte, error) {
 	if id := int32(binary.BigEndian.Uint32(head[4:])); id != o.CorrelationID {
 		return nil, fmt.Errorf("the response has correlation id %d instead of %d", id, o.CorrelationID)
 	}
-	const mostInAdvance = 8 << 20 // the size may be wrong
+	const mostInAdvance = 8 << 20 // allocate no more than this up front, because the announced size may be wrong
 	body := bytes.NewBuffer(make([]byte, 0, min(size, mostInAdvance)+bytes.MinRead))
 	if _, err = io.CopyN(body, nc, int64(size)-4); errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF

@@ -13,7 +13,8 @@ import (
 // maxProbedSilence is the longest time for which a running host stays silent while it gets the probes of keepAlive.
 const maxProbedSilence = 5 * time.Second
 
-// User tells which client uses a connection to a broker. kcoord's own connections have none. It is safe for concurrent use.
+// User holds the Kafka client on whose behalf kcoord uses a connection to a broker. kcoord's own connections have no such client.
+// A User is safe for concurrent use.
 type User struct{ client atomic.Pointer[client] }
 
 func (u *User) self() *User { return u }
@@ -30,7 +31,7 @@ func UserOf(nc net.Conn) *User {
 type client struct {
 	socket   *net.TCPConn
 	isIdle   func() bool
-	isProbed bool // used by the silenceWatch
+	isProbed bool // frequent keep-alive probes are on; only the silenceWatch uses this field
 }
 
 // SetClient names the client that uses the connection. isIdle reports whether no request waits for the broker.

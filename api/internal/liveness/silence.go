@@ -27,8 +27,8 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interva
 
 // silence is the kernel's view of a peer.
 type silence struct {
-	length   time.Duration // since its latest packet
-	isAckDue bool          // for a probe or a retransmission
+	length   time.Duration // the time since the peer's latest packet
+	isAckDue bool          // the peer has yet to acknowledge a probe or a retransmission
 }
 
 // CloseWhenSilent returns a connection that closes itself if its peer's host stops answering, and then calls onSilence. On
@@ -67,8 +67,8 @@ func (c *watchedSocket) Close() error {
 	c.watch.timer.Load().Stop()
 	c.client.Store(nil) // the runtime may keep a stopped timer until it is due, and the timer refers to c
 
-	// Linux drops a closed socket as soon as its retransmission backoff reaches the limit. So with the lower limit of
-	// CloseWhenSilent, a throttling broker would have less time to read the last requests.
+	// Linux drops a closed socket as soon as its retransmission backoff reaches the limit. CloseWhenSilent has lowered that
+	// limit, so restore it. Otherwise a throttling broker would have less time to read the last requests.
 	c.restoreBackoff()
 	return c.TCPConn.Close()
 }

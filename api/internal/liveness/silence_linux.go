@@ -11,8 +11,8 @@ import (
 const (
 	tcpRTOMaxMs    = 44 // TCP_RTO_MAX_MS, since Linux 6.15
 	maxBackoffMs   = 2000
-	maxRetransmits = 6   // they take at least seven seconds
-	maxProbes      = 127 // the kernel's maximum, because silenceWatch decides
+	maxRetransmits = 6   // this many retransmissions take at least seven seconds
+	maxProbes      = 127 // the kernel's maximum, so that silenceWatch, not the kernel, ends the connection
 )
 
 func silenceOf(socket *net.TCPConn) (s silence, err error) {
@@ -28,13 +28,14 @@ func silenceOf(socket *net.TCPConn) (s silence, err error) {
 }
 
 func silenceIn(info *unix.TCPInfo) silence {
-	if info.State == unix.BPF_TCP_CLOSE { // a reset ends the connection, but leaves the probe that it answers counted
+	if info.State == unix.BPF_TCP_CLOSE { // the peer has answered with a reset, but the kernel still counts the probe as unanswered
 		return silence{}
 	}
 	if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
 		// The peer's receive window is open, but our packets do not reach it. If packets are lost only in that direction, the
-		// peer's own retransmissions still arrive. Before Linux 6.15, maxRetransmits retransmissions take 13 s. Before 5.4, the
-		// kernel does not report the window.
+		// peer's own retransmissions still arrive. So only new data from the peer ends the silence here.
+		//
+		// Before Linux 6.15, maxRetransmits retransmissions take 13 s. Before 5.4, the kernel does not report the window.
 		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, isAckDue: true}
 	}
 	// Unacked > 0 alone does not prove that the peer is silent. A peer that has shrunk its window answers retransmissions, but

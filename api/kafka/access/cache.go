@@ -14,7 +14,7 @@ const (
 
 // Cache remembers the broker's decisions for one connection. The zero value is empty. Only one goroutine may use it.
 type Cache struct {
-	decisions map[question]decision // a map for each right would cost 500 bytes each
+	decisions map[question]decision // one map for all rights, because each separate map would cost 500 bytes
 	bytes     int
 }
 

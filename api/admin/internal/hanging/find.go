@@ -31,8 +31,8 @@ type Finder struct {
 type Txn struct {
 	kadm.DescribedProducer
 	TransactionalID string // empty if kcoord does not know the producer
-	// MayBeCommit is true if kcoord's log was restored, and had a committed transaction for this partition. The partition's open
-	// records belong either to that transaction or to a later one.
+	// MayBeCommit is true if kcoord's log was restored from a backup, and the restored log had a committed transaction for this
+	// partition. The partition's open records belong either to that transaction or to a later one.
 	MayBeCommit bool
 	// IsAtBroker is true if the producer id belongs to a transactional id that the broker coordinates.
 	IsAtBroker bool
@@ -56,7 +56,7 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 		return nil, failed, nil
 	}
 	ids, err := f.removeKnown(ctx, open)
-	mayBeCommit := f.removeDue(open) // afterwards, because a marker becomes due before its transaction completes
+	mayBeCommit := f.removeDue(open) // must follow removeKnown, because a marker becomes due before its transaction completes
 	var isAtBroker map[int64]bool
 	if err == nil && len(open) > 0 {
 		isAtBroker, err = f.removeBrokers(ctx, open)
@@ -157,8 +157,9 @@ func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kad
 	return ids, nil
 }
 
-// removeDue removes a transaction from the map open if kcoord is about to write its marker. That happens when a missing partition
-// has returned. The result has the value of Txn.MayBeCommit for each remaining transaction.
+// removeDue removes a transaction from the map open if kcoord is about to write its marker. That happens when kcoord has stored
+// the marker for a missing partition, and the partition has returned. The result has the value of Txn.MayBeCommit for each
+// remaining transaction.
 func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) map[topicinfo.OpenTxn]bool {
 	node := f.Inspector.Node()
 	if node == nil {

@@ -33,7 +33,7 @@ const (
 // The topic can be large, so each read continues the previous one, also after a timeout.
 type brokerTxnLog struct {
 	mu         sync.Mutex
-	brokers    cluster.Brokers // each term of a quorum has its own
+	brokers    cluster.Brokers // the client that the readers use; each term of a quorum has a new one
 	opened     time.Time
 	partitions []*txnLogPartition
 }
@@ -69,7 +69,7 @@ func (l *brokerTxnLog) read(ctx context.Context, b cluster.Brokers) (map[produce
 		if ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) {
 			return nil, errors.New("it has not read all of __transaction_state yet: repeat the command, which continues the read")
 		}
-		l.partitions = nil // the log may have been truncated
+		l.partitions = nil // start over next time, because the log may have been truncated
 		return nil, err
 	}
 	open := map[producerIn]bool{}

@@ -56,7 +56,7 @@ type call struct {
 	handler   func(grpc.ServerStream) error
 	request   []byte
 	responses chan []byte // closed when the handler has returned
-	err       error       // of the handler
+	err       error       // the error that the handler has returned
 }
 
 func (c *call) Context() context.Context { return c.ctx }

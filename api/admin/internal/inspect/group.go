@@ -36,11 +36,11 @@ type Group struct {
 	ShareLags    map[entity.TopicPartition]int64 // see cluster.Group
 	ShareProblem error
 
-	// The broker reports neither of these.
+	// LastCommit and Rebalance are set only for kcoord's groups, because the broker does not report them.
 	LastCommit time.Time
 	Rebalance  group.Rebalance
 
-	listed *cluster.Group // set if the group is from a list
+	listed *cluster.Group // the broker's entry for the group; nil unless the group came from a list of the broker's groups
 }
 
 // IsMissing reports whether the group's owner does not have it.

@@ -23,7 +23,7 @@ func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers,
 	if !IsWatching(in.Node()) {
 		return nil
 	}
-	if s := in.Node().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // the polls check an empty list
+	if s := in.Node().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // a polling watcher checks for itself whether ACLs cause an empty list
 		return s.Problem
 	}
 	isListed := make(map[string]bool, len(listed))
@@ -34,7 +34,7 @@ func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers,
 	if !isFound {
 		return nil
 	}
-	if _, err := cluster.DescribeGroup(ctx, b, id); !errors.Is(err, kerr.GroupAuthorizationFailed) { // it was just created or deleted
+	if _, err := cluster.DescribeGroup(ctx, b, id); !errors.Is(err, kerr.GroupAuthorizationFailed) { // not hidden, so the group was just created or deleted
 		return nil
 	}
 	return fmt.Errorf("kcoord's account may not describe some groups, such as %q: give it the right Describe on all groups", id)

@@ -81,7 +81,7 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 	defer cancel()
 	all, err := cluster.ListGroups(listCtx, b)
 	list.Err = topicinfo.Explain(err)
-	if err == nil && isForLag { // a move needs rights only on its own groups
+	if err == nil && isForLag { // other lists are for moves, which need rights only on the groups that they move
 		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
@@ -95,7 +95,7 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 	ctx, cancel = context.WithTimeout(ctx, 3*topicinfo.Timeout)
 	defer cancel()
 	all, deleted, err := keepBrokers(ctx, in, entity.Group, all, func(g *cluster.Group) string { return g.Group }, nil, n.HasGroup)
-	list.Deleted = slices.DeleteFunc(deleted, n.HasGroup) // a take may have ended since
+	list.Deleted = slices.DeleteFunc(deleted, n.HasGroup) // kcoord may have finished taking over one of them meanwhile
 	list.Err = cmp.Or(list.Err, err)
 	if isForLag {
 		unwatched, err = readAll(ctx, b, all)

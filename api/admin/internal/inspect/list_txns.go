@@ -83,7 +83,7 @@ func (in *Inspector) TxnsAtBroker(ctx context.Context, filter txn.List, own []Li
 	}
 	all, _, err := keepBrokers(ctx, in, entity.Txn, all, func(t ListedTxn) string { return t.TransactionalID }, filter.Pattern,
 		func(id string) bool { return isOwn[id] })
-	if errors.Is(listErr, ErrHiddenTxns) { // commands only warn of that, so it must not hide a failure
+	if errors.Is(listErr, ErrHiddenTxns) { // commands only warn of hidden ids, so this error must not mask a real failure
 		return all, cmp.Or(err, listErr)
 	}
 	return all, cmp.Or(listErr, err)

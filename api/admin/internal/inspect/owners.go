@@ -23,8 +23,8 @@ import (
 type AtBrokerError struct {
 	ID         string
 	IsTxn      bool
-	IsWaiting  bool // for its take
-	CannotMove bool // kcoord only watches
+	IsWaiting  bool // a take was requested, and the transactional id is still waiting for it
+	CannotMove bool // kcoord only watches the broker, and takes over nothing
 	IsEnding   bool // the caller wants to end a transaction; a take cannot help, because it waits for that end
 }
 

@@ -20,7 +20,7 @@ type LogRanges interface {
 // many groups, and is safe for concurrent use.
 type RangeCache struct {
 	Ask   func(ctx context.Context, topics []string) (lag.Ranges, error)
-	Known lag.Ranges // these topics need no request
+	Known lag.Ranges // ranges that the caller has already; their topics need no request
 
 	mu       sync.Mutex
 	answers  map[string]rangeAnswer

@@ -30,7 +30,7 @@ func SyncWatcher(ctx context.Context, n *coordinator.Node, id string, patience t
 // VerifyWatcher waits for the watcher, like SyncWatcher. It also checks the watcher's copies of some groups against their
 // coordinators at the brokers. Call it before planning a change of their offsets. The node must be watching the broker's groups.
 func VerifyWatcher(ctx context.Context, n *coordinator.Node, patience time.Duration, ids ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience+time.Second) // the time to confirm a difference
+	ctx, cancel := context.WithTimeout(ctx, patience+time.Second) // the extra second lets the watcher ask again if it finds a difference
 	defer cancel()
 	return n.Watcher().Verify(ctx, ids...)
 }

@@ -55,7 +55,7 @@ func (c *Client) Topics(ctx context.Context, names []string) (kadm.TopicDetails,
 // Hint returns a suggest.Hint for a topic that does not exist.
 func (c *Client) Hint(ctx context.Context, name string) string {
 	all, _ := c.Topics(ctx, nil) // after an error, there are no candidates
-	delete(all, name)            // the cache may have its error
+	delete(all, name)            // the cache may list the missing topic itself, with an error
 	return suggest.Hint(name, maps.Keys(all))
 }
 
@@ -124,7 +124,7 @@ func Explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("the broker does not answer")
 	}
-	if _, is := errors.AsType[*kgo.ErrFirstReadEOF](err); is { // its text blames TLS
+	if _, is := errors.AsType[*kgo.ErrFirstReadEOF](err); is { // replace franz-go's text, which blames TLS
 		return errors.New("the broker closes new connections: check that it runs, and then run kcoord check")
 	}
 	if some, is := errors.AsType[*kadm.ShardErrors](err); is && !some.AllFailed && len(some.Errs) > 0 {

@@ -48,10 +48,10 @@ type OpenTxn struct {
 	Start    int64 // its first offset
 }
 
-// Coverage tells where a search has succeeded.
+// Coverage tells which partitions have answered in a search for open transactions.
 type Coverage struct {
 	Answered map[entity.TopicPartition]bool
-	Failures []string // the other partitions or their brokers, with the reason
+	Failures []string // the partitions or brokers that have failed, each with the reason
 }
 
 // OpenTxns returns the transactions that are open in the wanted partitions. If the argument wanted is empty, it

@@ -53,7 +53,7 @@ func (b Broker) Ask(req kmsg.Request) (kmsg.Response, error) {
 		out.ErrorCode = b(cluster, none, clusterDenied)
 	case *kmsg.CreateDelegationTokenResponse:
 		out.ErrorCode, out.PrincipalType, out.PrincipalName = b("", kerr.InvalidPrincipalType.Code, kerr.InvalidPrincipalType.Code), "User", "alice"
-	case *kmsg.FindCoordinatorResponse, *kmsg.DescribeGroupsResponse: // another broker coordinates all groups
+	case *kmsg.FindCoordinatorResponse, *kmsg.DescribeGroupsResponse: // an empty response, as if another broker coordinated all groups
 	case *kmsg.MetadataResponse:
 		if operations, ok := map[int16]int32{none: 1 << kmsg.ACLOperationDescribe, clusterDenied: 0}[b(cluster, none, clusterDenied)]; ok {
 			out.AuthorizedOperations = operations

@@ -18,9 +18,9 @@ import (
 // past holds a group's history, and the mistakes that package restore has found in it.
 type past struct {
 	events   []history.Event
-	offsets  map[entity.TopicPartition]int64 // the current ones
+	offsets  map[entity.TopicPartition]int64 // the group's current offsets
 	mistakes []restore.Mistake               // newest first
-	logs     lag.Ranges                      // of their topics, as far as they are known
+	logs     lag.Ranges                      // the offset ranges of the mistakes' topics, as far as they are known
 }
 
 // storedKinds are the kinds of history events that are needed to find a group's accidents.
@@ -37,10 +37,10 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 		p.offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
 	}
 	p.events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
-		ranges, _ := logs.SharedRanges(ctx, topics) // they only lead to suspicions
+		ranges, _ := logs.SharedRanges(ctx, topics) // an error is harmless: the ranges yield only suspicions, never facts
 		return inspect.LogStarts(ranges, topics)
 	})
-	if !p.clearedAt().IsZero() { // its earlier mistakes no longer matter
+	if !p.clearedAt().IsZero() { // a confirmed deletion makes the group's earlier mistakes irrelevant
 		return p, nil
 	}
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
@@ -137,7 +137,8 @@ func (p *past) clearedAt() time.Time {
 	return time.Time{}
 }
 
-// end returns the event that has ended the group, or nil if the group has had offsets since.
+// end returns the event that deleted or expired the group. It returns nil if that is not the group's latest event, or if the
+// group has offsets.
 func (p *past) end() *history.Event {
 	if len(p.offsets) > 0 || len(p.events) == 0 {
 		return nil
@@ -178,7 +179,7 @@ func (p *past) describe(i int) diagnosis.Reset {
 		changes = undone
 	}
 	addSizes(&r, changes, m.Reverses.Starts)
-	if r.Lost > 0 && r.Forward == 0 { // the consumer went on at the start of the log
+	if r.Lost > 0 && r.Forward == 0 { // the consumer only skipped deleted records, and went on at the log start
 		r.CanUndo = false
 	}
 	return r
@@ -210,7 +211,7 @@ func addSizes(r *diagnosis.Reset, changes []history.Change, passed []history.Log
 			r.Rewritten++
 		case to < from:
 			r.Back += from - to
-		case !r.IsRewind: // the consumer has read the records in its other partitions
+		case !r.IsRewind: // in a rewind, a forward move is the consumer's ordinary progress in another partition
 			r.Forward += to - from
 		}
 	}

@@ -56,7 +56,7 @@ func (t *Tracker) List(ctx context.Context, n *coordinator.Node, ids []string, a
 func (p *past) dismissible(id string) (all []Accident) {
 	for i, m := range p.mistakes {
 		if r := p.describe(i); r.Kind() != diagnosis.WentPastRefused {
-			r.Earlier = 0 // they have their own entries
+			r.Earlier = 0 // the earlier accidents have their own entries
 			all = append(all, Accident{id, r, m.Events})
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// seenStart is the start of a log, and the time at which kcoord first saw it.
+// seenStart is a log start offset, and the time at which kcoord first saw that offset.
 type seenStart struct {
 	offset  int64
 	topicID [16]byte
@@ -50,10 +50,10 @@ func (t *Tracker) RememberStarts(logs lag.Ranges) {
 func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 	m.commits = slices.DeleteFunc(m.commits, func(w history.Written) bool { return time.Since(w.At) >= history.RecentCommit })
 	if len(m.commits) == 0 {
-		m.commits = nil // frees the space of a burst
+		m.commits = nil // frees the array, which a burst of commits may have made large
 		return
 	}
-	const mostDecoded = 1024 // limits the memory of a burst
+	const mostDecoded = 1024 // commits that are decoded at once; limits the memory during a burst
 	logs, kept := newLogCache(t.brokers, nil), m.commits[:0]
 	for commits := range slices.Chunk(m.commits, mostDecoded) {
 		kept = append(kept, t.compareSome(ctx, m, commits, logs)...)

@@ -32,12 +32,12 @@ import (
 )
 
 const (
-	// interval is the time between two rounds while no group is queued for a read of its history.
+	// interval is the pause between two rounds, unless a backlog of at least maxReads groups waits for a read of their history.
 	interval = 2 * time.Second
 	// maxReads is the number of groups whose history one round reads.
 	maxReads = 200
-	// maxRefreshes limits how many groups Report reads again although they have no new events. Their consumers may have caught
-	// up.
+	// maxRefreshes limits how many groups Report reads again although they have no new events. The result for such a group can
+	// still change, because its consumers may have caught up.
 	maxRefreshes = 50
 	// readers is the number of concurrent reads of the history. Each read waits for the sync of its shard.
 	readers = 8
@@ -61,7 +61,7 @@ type Tracker struct {
 
 	mu     sync.Mutex
 	term   *term
-	starts map[entity.TopicPartition]seenStart // they prove that records were deleted before a commit passed them
+	starts map[entity.TopicPartition]seenStart // log starts seen earlier, which prove that records were deleted before a commit passed them
 }
 
 // term is the tracker's state for one coordinator.Node. A quorum's leader opens a new Node in each of its terms.
@@ -70,12 +70,12 @@ type term struct {
 
 	// Tracker.roundLock guards these fields.
 	groups  map[string]*group
-	queue   []*group          // those that must be read
-	commits []history.Written // those that compareCommits has not compared with their logs yet
+	queue   []*group          // the groups whose history must be read
+	commits []history.Written // the commits that compareCommits has not yet compared with the log start offsets
 
 	// Tracker.mu guards these fields. Writers also hold roundLock.
-	results  map[string]*lag.Accident // a result never changes
-	isListed bool                     // groups includes those with events from before the node opened
+	results  map[string]*lag.Accident // by group id; a stored Accident is never modified
+	isListed bool                     // listStored has added the groups with events from before this node opened
 }
 
 // group is a group whose history may have a recent accident.
@@ -115,7 +115,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		began := time.Now()
 		_ = t.round(ctx, n, func(m *term) error { // the next round tries again
 			if t.readQueued(ctx, m, nil) && len(m.queue) >= maxReads {
-				pause = time.Since(began) // a mass accident must leave time for clients
+				pause = time.Since(began) // work at most half the time, so that an accident of many groups leaves time for clients
 			} else {
 				t.prune(m)
 			}
@@ -127,7 +127,7 @@ func (t *Tracker) Run(ctx context.Context) {
 
 // CheckCommits checks now, instead of in the next round, whether the latest commits have skipped deleted records.
 func (t *Tracker) CheckCommits(ctx context.Context, n *coordinator.Node) {
-	_ = t.round(ctx, n, func(*term) error { return nil }) // the commits stay suspicions until a later round
+	_ = t.round(ctx, n, func(*term) error { return nil }) // after an error, a later round checks the commits
 }
 
 // Report returns the groups that have a recent accident or may have one. The argument logs holds current offset ranges, and need
@@ -173,10 +173,10 @@ func (t *Tracker) round(ctx context.Context, n *coordinator.Node, do func(*term)
 	err := panics.Try(func() error {
 		t.takeNews(m)
 		t.compareCommits(ctx, m)
-		t.takeNews(m) // with the stored starts
+		t.takeNews(m) // again, because compareCommits may have added log start offsets to the history
 		return do(m)
 	})
-	if errors.Is(err, panics.ErrRecovered) { // the round may have lost news, so read the history again
+	if errors.Is(err, panics.ErrRecovered) { // the round may have lost track of new events, so read the history again
 		t.beginTerm(n)
 	}
 	return err
@@ -205,7 +205,7 @@ func (t *Tracker) listStored(ctx context.Context, m *term) error {
 	if m.isListed {
 		return nil
 	}
-	ids, err := m.node.UnusualGroups(context.WithoutCancel(ctx)) // every report needs it
+	ids, err := m.node.UnusualGroups(context.WithoutCancel(ctx)) // not canceled, because every later report needs this list too
 	for _, id := range ids {
 		if m.groups[id] == nil {
 			t.enqueue(m, id)
@@ -283,7 +283,7 @@ func (t *Tracker) read(ctx context.Context, m *term, g *group, logs inspect.LogR
 	if err != nil {
 		return err
 	}
-	if !rules.Of(g.id).IsIgnored { // the result is kept, because the rules can change
+	if !rules.Of(g.id).IsIgnored { // an ignored group still gets a result, because the rules can change
 		t.announce(g, p)
 	}
 	t.setResult(m, g.id, p.accident(g.id))
@@ -299,7 +299,8 @@ func (t *Tracker) setResult(m *term, id string, a *lag.Accident) {
 	m.results[id] = a
 }
 
-// prune forgets the groups that have no recent accident, commit by a tool or deletion, unless they are queued.
+// prune forgets the groups in which nothing notable has happened recently: no accident, no commit by a tool and no deletion. It
+// keeps the groups that are queued.
 func (t *Tracker) prune(m *term) {
 	since := time.Now().Add(-diagnosis.ResetWindow)
 	t.mu.Lock()

@@ -57,17 +57,17 @@ func (q Query) pattern() string {
 // List is the answer to a Query. It must not be changed.
 type List struct {
 	Entries  []Entry // oldest first
-	Total    int     // without the limit
+	Total    int     // the number of entries before Query.Limit is applied
 	Pending  int     // the groups that later calls will read
 	Warnings []string
 }
 
 // Entry is one event, or a series of similar ones.
 type Entry struct {
-	Latest history.Event // of Groups[0]
+	Latest history.Event // the latest event; it belongs to Groups[0]
 	Groups []string
 	Count  int64
-	First  int64 // in milliseconds since 1970
+	First  int64 // the time of the first event, in milliseconds since 1970
 
 	canUndo      bool
 	isOneCommand bool // one of kcoord's own commands has caused all its events
@@ -84,7 +84,7 @@ type Feed struct {
 // keptWindow holds the cached events of a query between two calls.
 type keptWindow struct {
 	*window
-	latest Query // of the latest call
+	latest Query // the query of the latest call
 	expiry *time.Timer
 }
 

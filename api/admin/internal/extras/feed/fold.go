@@ -28,7 +28,7 @@ type signature struct {
 	standing              history.Standing
 	detail                string
 	principal, user, host string
-	command               int64 // only of a command for many groups, so that a loop over single groups is a series too
+	command               int64 // the id of a command for many groups; otherwise 0, so that a loop of commands over single groups forms a series too
 }
 
 func (s signature) maxPause() time.Duration {
@@ -39,7 +39,7 @@ func (s signature) maxPause() time.Duration {
 }
 
 func signatureOf(e *history.Event) unique.Handle[signature] {
-	if e.Rebalance != nil && e.Rebalance.Cause == history.RemovedByDowngrade { // the members' return must not hide it
+	if e.Rebalance != nil && e.Rebalance.Cause == history.RemovedByDowngrade { // own signature, so that the rebalance in which the members return does not hide this one
 		return unique.Make(signature{kind: e.Kind, detail: e.Rebalance.Cause})
 	}
 	if e.Kind == history.Rebalanced {
@@ -58,7 +58,7 @@ type run struct {
 	signature   unique.Handle[signature]
 	first, last int64
 	count       int64
-	latest      []byte // the stored form takes much less memory than a history.Event
+	latest      []byte // the latest event, encoded, which takes much less memory than a history.Event
 }
 
 func compareRuns(a, b *run) int {
@@ -92,7 +92,8 @@ func runsOf(id string, events []history.Event) (runs []*run) {
 	return runs
 }
 
-// encode serializes an event. Of the members that joined or left in a rebalance, it keeps only the presumed cause.
+// encode serializes an event. Of the members that joined or left in a rebalance, it keeps only the member that presumably caused
+// the rebalance.
 func encode(e history.Event) []byte {
 	if e.Rebalance != nil {
 		r := *e.Rebalance

@@ -23,8 +23,9 @@ const (
 	batchSize = 64
 	readers   = 8
 	// A cached verdict on an event can become outdated through ordinary commits or retention, and neither writes an event that
-	// would show this. So each call reads some groups again. It picks up to maxRechecks groups that have a commit event or a
-	// warning, and up to maxRechecks others that were last read more than recheckAge ago.
+	// would show this. So a call with Query.Follows reads some groups again, unless many are queued already. It picks up to
+	// maxRechecks groups that have a commit event or a warning, and up to maxRechecks others that were last read more than
+	// recheckAge ago.
 	maxRechecks = 32
 	recheckAge  = time.Minute
 	// A caller that sets Query.Follows gets a cached list. The list is reused for restFactor times as long as it took to compute,
@@ -45,17 +46,17 @@ type window struct {
 	lock      chan struct{} // guards the fields below; a channel, so that a wait for it can end with a context
 	cursor    int64         // see Node.ChangedGroups
 	groups    map[string]*group
-	queue     []*group // those that must be read
-	bytes     int      // of all readings
+	queue     []*group // the groups whose history must be read
+	bytes     int      // the memory that the cached events of all groups use
 	result    *List
-	restUntil time.Time // until then, calls get result without any read
+	restUntil time.Time // until then, calls get the cached result and read nothing
 }
 
 // group is a group that may have events in the window.
 type group struct {
 	id        string
 	isQueued  bool
-	changedAt int64 // no event of the group is later, in milliseconds since 1970
+	changedAt int64 // an upper bound for the times of the group's events, in milliseconds since 1970
 	reading
 }
 
@@ -123,7 +124,7 @@ func (w *window) enqueueChanged(ctx context.Context, q Query) (err error) {
 		}
 	}
 	now := time.Now().UnixMilli()
-	var changed []string // a panic in the callback would end the process
+	var changed []string // the callback only collects ids, because a panic in it would end the process
 	cursor, err := w.node.ChangedGroups(ctx, history.Query{Since: q.Since, Until: q.Until}, w.cursor, func(id string) { changed = append(changed, id) })
 	for _, id := range changed {
 		g := w.groups[id]

@@ -23,7 +23,7 @@ type Blocking struct {
 	Client     txn.Client // zero unless kcoord coordinates the transaction
 	Partitions []entity.TopicPartition
 
-	since time.Time // it has been open since then, or longer
+	since time.Time // the transaction began at this time or earlier
 }
 
 // longOpen is how long a transaction must be open before it is also reported for groups that have not reached it yet. Most

@@ -21,8 +21,8 @@ const (
 // brokerGroups caches the list of the broker's groups, so that several calls can use it.
 type brokerGroups struct {
 	mu         sync.Mutex
-	latest     *BrokerList   // never changes
-	took       time.Duration // to get the latest list
+	latest     *BrokerList   // the list is replaced, but never modified
+	took       time.Duration // how long it took to get the latest list
 	listedAt   time.Time     // when that list was complete
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
@@ -39,7 +39,7 @@ func (b *brokerGroups) get(ctx context.Context, list func() *BrokerList) *Broker
 		b.latest = nil
 	}
 	b.start(list)
-	if b.latest != nil && b.took > patience { // waiting would be in vain
+	if b.latest != nil && b.took > patience { // the last listing took longer than a survey waits, so do not wait for this one
 		return b.latest
 	}
 	return b.await(ctx)

@@ -56,7 +56,7 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 	p := plot{since: since, until: until, isWatching: node.Watcher() != nil, spacing: func(at int64) int64 {
 		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
-	offsets, currentErr := s.currentPartitions(ctx, id) // the past is known without the group's broker
+	offsets, currentErr := s.currentPartitions(ctx, id) // the past lag can be computed even if the group's broker is down
 	readUntil := min(until+4*p.spacing(until), now)
 	events, err := eventsOfRange(ctx, node, id, since, readUntil)
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// The reasons why a point has no lag.
+// These texts explain why the lag at a point of the chart is unknown or incomplete.
 const (
 	endsPending = "the brokers have not found all end offsets yet: try again"
 	endsMissing = "the history has no end offsets for some times, and the brokers could not find them"
@@ -71,7 +71,7 @@ type chart struct {
 type chartPartition struct {
 	timeline.Query                // the questions to the brokers
 	hasRange       bool           // the brokers have reported Query.Log
-	line           *timeline.Line // nil without a range
+	line           *timeline.Line // the brokers' answers to Query; nil unless hasRange is set
 	stored         []storedLag    // one for each point
 }
 
@@ -227,7 +227,7 @@ func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, un
 	}
 	end, isFound := q.line.EndAt(at)
 	isDeleted := end <= q.Log.Start && offset < end
-	agreesWithSamples := s.low <= end && end <= s.high // producers can choose any timestamps
+	agreesWithSamples := s.low <= end && end <= s.high // the search by time can mislead: producers choose any timestamps
 	isUsable := isFound && !isDeleted && agreesWithSamples
 	switch {
 	case s.isKnown && !isUsable:

@@ -15,7 +15,7 @@ import (
 // Details has the current lag of a group in each of its partitions.
 type Details struct {
 	Partitions  []Partition
-	EndsUnknown error // why some partitions have no log, or may have lost records
+	EndsUnknown error // why the offset range of some partitions is unknown, or why a loss of records is unconfirmed
 
 	Blocking        []*Blocking
 	BlockingUnknown error // why Blocking may be incomplete
@@ -51,7 +51,7 @@ func (s *Service) describe(ctx context.Context, groups []*inspect.Group, offsets
 			all[i].EndsUnknown = groups[i].ShareProblem
 			continue
 		}
-		if groups[i].Type == cluster.StreamsGroup && err == nil { // a task may read topics with different numbers of partitions
+		if groups[i].Type == cluster.StreamsGroup && err == nil { // a task's topics can differ in partition count, so drop assigned partitions that do not exist
 			partitions[i] = slices.DeleteFunc(partitions[i], func(p Partition) bool { return !p.IsCommitted && p.Log == nil })
 		}
 		all[i].EndsUnknown = s.Logs.ConfirmLosses(ctx, offsets, groups[i], partitions[i])

@@ -19,8 +19,8 @@ import (
 
 // suspects are the groups and topics of a snapshot that may have a finding. Investigate gathers more facts only for them.
 type suspects struct {
-	lateTopics map[string]bool // some group is late in them, so their retention time matters
-	// late lists the groups that are late, and whose history must be read.
+	lateTopics map[string]bool // the topics in which a group is late; their retention time matters
+	// late lists the late groups whose history must be read. A group is late if a record has waited too long for it.
 	late   []string
 	silent []silentGroup
 
@@ -57,16 +57,16 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 		if g.MayHaveConsumers() {
 			found.late = append(found.late, g.ID)
 		} else if g.At().Sub(g.Rebalanced()) < diagnosis.Late {
-			found.late = append(found.late, g.ID) // its consumer may crash again and again
+			found.late = append(found.late, g.ID) // no members now, but a recent rebalance: its consumer may be in a crash loop
 		} else if !g.IsAtBroker && g.Rebalanced().IsZero() && (&diagnosis.Retention{Since: g.RetainedSince(), Time: retention}).EndsSoon(g.At()) {
-			found.late = append(found.late, g.ID) // it may have had members long after its last commit
+			found.late = append(found.late, g.ID) // its offsets seem to expire soon, but the history may show members long after its last commit
 		}
 	}
 	return found
 }
 
-// lastingProblem returns the problem with copying a group's offsets to the broker. It returns "" if a broker's restart may
-// explain the problem.
+// lastingProblem returns the problem with copying a group's offsets to the broker. It returns "" if the problem is so recent that
+// a broker's restart may explain it.
 func lastingProblem(s coordinator.MirrorStatus) string {
 	const brokerRestart = 2 * time.Minute
 	if s.Bypass == "" && s.Age < brokerRestart {

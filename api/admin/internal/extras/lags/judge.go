@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Judge gives groups their lag and their findings.
+// Judge looks up the lag of groups in snapshots, and derives their findings.
 type Judge struct {
 	Node      *coordinator.Node
 	Snapshot  *lag.Snapshot // the shared snapshot, from the lag.Cache; nil: there is none yet
@@ -98,8 +98,8 @@ func (j Judge) RefusalsOf(id string) Verdict {
 	return v
 }
 
-// whyMissing says why the snapshot lacks a group. It returns "" if there is nothing to judge: the broker still lists the group,
-// but it has no members, and the deletion of its offsets is confirmed.
+// whyMissing says why the snapshot lacks a group. It returns "" if there is nothing to judge. That is the case if the broker
+// still lists a group without members after the confirmed deletion of its offsets.
 func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
 	case l.MovingTo != "":

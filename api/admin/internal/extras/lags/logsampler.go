@@ -20,9 +20,9 @@ const (
 	// load on the brokers.
 	minLogInterval = time.Second
 	pausePerLog    = time.Millisecond
-	// maxLogInterval is the time between two requests for the partitions' offset ranges if samples are stored less often than
-	// this. The extra requests are needed to detect lost records. kcoord can be certain of a loss only if it saw the log's start
-	// offset beforehand.
+	// maxLogInterval is the longest time between two requests for the partitions' offset ranges, even if samples are stored less
+	// often. The extra requests detect lost records: kcoord can be certain of a loss only if it saw the log's start offset
+	// beforehand.
 	maxLogInterval = time.Minute
 	// After a slow scan of all groups, the sampler waits scanRest times as long as the scan took before it scans again.
 	scanRest = 200
@@ -44,7 +44,7 @@ type logSampler struct {
 
 // sampledTopic is a topic whose offset ranges the logSampler stores. The topic counts as idle while its ranges do not change.
 type sampledTopic struct {
-	latest   history.LogSample // it may not have been stored
+	latest   history.LogSample // the latest sample that was taken, whether or not it was stored
 	storedAt int64             // the time of the latest stored sample
 }
 
@@ -109,7 +109,7 @@ func (s *logSampler) dueSamples(names []string, at int64, logs lag.Ranges) map[s
 		t, next := s.topics[name], logSampleOf(at, logs[name])
 		isIdle := next.TopicID == t.latest.TopicID && slices.Equal(next.Ends, t.latest.Ends) && slices.Equal(next.Starts, t.latest.Starts)
 		switch {
-		case !isIdle && t.latest.At > t.storedAt: // the previous sample shows how long the topic was idle
+		case !isIdle && t.latest.At > t.storedAt: // also store the previous sample, which shows how long the topic was idle
 			due[name] = []history.LogSample{t.latest, next}
 		case !isIdle:
 			due[name] = []history.LogSample{next}
@@ -153,7 +153,7 @@ func (s *logSampler) findTopics() {
 				}
 			}
 		})
-		if errors.Is(err, coordinator.ErrNotCoordinator) { // another node leads, and asks the brokers
+		if errors.Is(err, coordinator.ErrNotCoordinator) { // another node leads now, so that node samples the logs
 			s.topics = nil
 			return
 		}

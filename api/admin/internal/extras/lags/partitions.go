@@ -30,7 +30,7 @@ type Partition struct {
 	// Measure sets these fields.
 	Log          *lag.Range // nil: unknown
 	Lag          lag.Total
-	IsReadDenied bool // markers count as lag
+	IsReadDenied bool // kcoord may not read the partition, so transaction markers count as lag
 
 	// unread counts the records after the offset that still exist, and lost counts those that were deleted. Unlike Lag, both are
 	// set even if the group no longer subscribes to the topic.
@@ -150,7 +150,7 @@ func (l *Logs) measureWith(ctx context.Context, topics map[string]bool, groups [
 	logs, err := l.Ranges(ctx, slices.Sorted(maps.Keys(topics)))
 	now := time.Now().UnixMilli()
 	lines := l.linesOf(ctx, logs, groups, now)
-	earlier := map[entity.TopicPartition]*timeline.Line{} // AllAges may have read the records before the broker deleted them
+	earlier := map[entity.TopicPartition]*timeline.Line{} // from AllAges, which may have read the records before the broker deleted them
 	for p := range eachPartition(groups) {
 		log, isKnown := logs[p.Topic][p.Number]
 		if !isKnown || p.hasFailed() {

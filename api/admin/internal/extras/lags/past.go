@@ -33,10 +33,10 @@ func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late 
 	type candidate struct {
 		id        string
 		readAt    int64 // the order of the reads: -1 if unusual and unread, 0 if unread, and otherwise the time of the last read
-		isUnusual bool  // it has had many recent rebalances
+		isUnusual bool  // the group has had many recent rebalances
 		past      *lag.Past
 	}
-	unusual, err := s.node.OftenRebalancedGroups(context.WithoutCancel(ctx)) // every result needs it, and only the first call is slow
+	unusual, err := s.node.OftenRebalancedGroups(context.WithoutCancel(ctx)) // not canceled: every computation needs this list, and only the first call is slow
 	pasts, isUnusual := map[string]*lag.Past{}, make(map[string]bool, len(unusual))
 	var candidates []candidate
 	for i, id := range slices.Concat(unusual, late) {
@@ -112,7 +112,7 @@ func (s nodeSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Par
 		c.ID, c.Host = s.node.Watcher().Reader(g.ID, p.Topic, p.Number)
 		return c
 	}
-	if g.Members == 0 { // a request would load the group
+	if g.Members == 0 { // nobody to find, and a request would load an evicted group into memory
 		return c
 	}
 	own, err := inspect.Of(s.node).Group(ctx, g.ID, false)
@@ -147,7 +147,7 @@ func recentRebalances(events []history.Event, hasTopics bool, now time.Time) (re
 			continue
 		}
 		by := e.By
-		if e.Source != history.Coordinated { // the member that came or went
+		if e.Source != history.Coordinated { // for the broker's groups, the presumed cause is the member that joined or left
 			by = e.Presumed
 		}
 		recent = append(recent, diagnosis.Rebalance{
@@ -194,7 +194,7 @@ func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) 
 	isStill := true
 	for _, e := range slices.Backward(samples) {
 		i := slices.IndexFunc(e.Changes, func(c history.Change) bool { return c.Partition == p.Number && c.Topic == p.Topic })
-		if i < 0 || e.Changes[i].After.Offset > p.Offset { // the offset was reset, or is older than the sample
+		if i < 0 || e.Changes[i].After.Offset > p.Offset { // the offset was reset since the sample, or was read before the sample was taken
 			break
 		}
 		offset := e.Changes[i].After.Offset

@@ -28,7 +28,7 @@ const maxPolledPending = 50
 type silentGroup struct {
 	id         string
 	isAtBroker bool
-	standing   entity.TopicPartition // the late partition whose offset stands; zero: a partition has no offset at all
+	standing   entity.TopicPartition // the late partition whose offset does not move; zero if instead a partition has no offset at all
 	pending    []entity.Pending      // the offsets that open transactions have committed for the group
 }
 

@@ -30,12 +30,13 @@ type point struct {
 // plot chooses the points of a chart.
 //
 // The offsets of a busy group are unknown between two samples, and repeating the older sample would show a false lag. So plot
-// adds points between events only if the next sample is overdue, which means that the offsets have not moved.
+// adds points between events only where the offsets have not moved. It knows that if the next event shows the same offsets, or if
+// the next sample is overdue.
 type plot struct {
 	since, until int64                // the time that the chart covers
-	step         int64                // points between events are at its multiples, so that later calls ask for the same ones
+	step         int64                // points between events lie at multiples of step, so that later calls ask the brokers about the same times
 	spacing      func(at int64) int64 // the usual distance between the samples of a busy group
-	isWatching   bool                 // the history goes on after a give-back
+	isWatching   bool                 // kcoord watches the broker's groups, so a group's history continues after a give-back
 
 	points  []point
 	current point // the state after the latest event

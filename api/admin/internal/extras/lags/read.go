@@ -126,7 +126,7 @@ func chunkOf(scanner *recordbatch.Scanner, p *kmsg.FetchResponseTopicPartition, 
 		if !ok || size > int64(len(data)) {
 			break
 		}
-		h, _ := recordbatch.ReadHeader(data) // the old formats have no transactions
+		h, _ := recordbatch.ReadHeader(data) // a batch in an old format gets a zero header, which is right: it has no transaction
 		for ; !h.Plain() && len(aborted) > 0 && aborted[0].FirstOffset < h.NextOffset(); aborted = aborted[1:] {
 			isAborting[aborted[0].ProducerID] = true
 		}

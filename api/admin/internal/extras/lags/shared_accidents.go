@@ -60,7 +60,7 @@ func explainBatch(b *restore.Batch, accidents map[string]*lag.Accident) SharedAc
 			verb = "reset"
 		}
 	}
-	if canUndo { // the time keeps the command right after later changes
+	if canUndo { // with the event's time, the command stays correct after later changes
 		shared.Command = "kcoord offsets undo --all-groups --event " + inspect.FormatEventTime(b.First())
 	}
 	shared.Text = fmt.Sprintf("The offsets of %s groups were %s together", table.Digits(int64(len(shared.Groups))), verb)

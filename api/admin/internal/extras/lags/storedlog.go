@@ -45,17 +45,17 @@ type storedLag struct {
 	isFormer bool
 	// isKnown means that the other fields are valid.
 	isKnown   bool
-	start     int64 // of the log, in the sample before the point
-	low, high int64 // the ends in the samples before and after the point
-	end       int64 // an estimate between them
-	age       int64 // of the first record that waited, in milliseconds
+	start     int64 // the log start offset in the sample before the point
+	low, high int64 // the end offsets in the samples before and after the point
+	end       int64 // the estimated end offset at the point, between low and high
+	age       int64 // the age of the first unread record, in milliseconds
 	hasAge    bool
 }
 
 // total returns the lag of an offset if the partition's end offset is end, which must be between s.low and s.high.
 func (s storedLag) total(offset, end int64) lag.Total {
 	records := end - max(offset, s.start)
-	return lag.Measured(records, s.age, s.hasAge && records > 1) // a single offset may be a marker, which waits forever
+	return lag.Measured(records, s.age, s.hasAge && records > 1) // a lag of 1 gets no age: it may be a marker, which no consumer reads
 }
 
 // lagAt returns the lag of a position at a time, from the stored samples around that time. The function spacing returns the usual
@@ -88,7 +88,7 @@ func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) stored
 	case s.low == s.high, offset >= s.high:
 	case l.followsHole(after, spacing):
 		return storedLag{}
-	case offset != s.low: // otherwise the group had read everything, and the next records may have come later
+	case offset != s.low: // at s.low the group had read everything, and the next records may have arrived after this time
 		s.end = interpolate(at, l.times[before], l.times[after], s.low, s.high)
 	}
 	if first := max(offset, s.start); first < s.high {
@@ -101,8 +101,8 @@ func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) stored
 }
 
 // followsHole reports whether samples are missing just before sample i. It compares the gap with the usual interval, and also
-// with the intervals between earlier samples. All intervals are longer than usual in a large cluster, or after the history was
-// trimmed.
+// with the intervals between earlier samples. The second comparison is needed because all intervals are longer than usual in a
+// large cluster, or after the history was trimmed.
 func (l *storedLog) followsHole(i int, spacing func(at int64) int64) bool {
 	usual := max(spacing(l.times[i-1]), minLogInterval.Milliseconds())
 	if i >= 3 {

@@ -175,7 +175,7 @@ func (v *Survey) addBrokerGroups() (counted []string) {
 	counted = make([]string, 0, len(v.AtBroker.Groups))
 	var r Row // one allocation for all groups
 	for _, l := range v.AtBroker.Groups {
-		if v.Node.HasGroup(l.ID) { // kcoord has taken it since the list was made
+		if v.Node.HasGroup(l.ID) { // kcoord has taken over the group since the list was made
 			continue
 		}
 		r = Row{Listed: inspect.Listed{Listed: l, IsAtBroker: true}}
@@ -226,12 +226,12 @@ func (v *Survey) add(r *Row) {
 	if age, isKnown := g.Age(); isKnown {
 		r.age = age
 	}
-	if r.IsAtBroker && verdict.isShared { // the list may be older
+	if r.IsAtBroker && verdict.isShared { // the broker's list may be older than the snapshot
 		r.Members = g.Members
 	}
 	findings, isIgnored := diagnosis.Diagnose(&verdict.facts, verdict.at), verdict.facts.IsIgnored
 	v.addFindings(r, &verdict.facts, findings)
-	r.rank = diagnosis.Urgency(&verdict.facts, findings) // in the table, joined findings count too
+	r.rank = diagnosis.Urgency(&verdict.facts, findings) // unlike in addFindings, the findings in SharedAccidents count too
 	if g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0 && !isIgnored {
 		v.Unknown.add(r)
 	}

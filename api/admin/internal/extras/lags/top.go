@@ -20,7 +20,7 @@ type Row struct {
 
 func byName(a, b *Row) int { return strings.Compare(a.ID, b.ID) }
 
-// byRank sorts by a number, and then by name.
+// byRank returns a function that orders rows by ascending rank, and then by name.
 func byRank(rank func(*Row) int64) func(a, b *Row) int {
 	return func(a, b *Row) int {
 		if c := cmp.Compare(rank(a), rank(b)); c != 0 {
@@ -54,7 +54,7 @@ type Top struct {
 	order func(a, b *Row) int
 	Count int32
 	rows  []*Row
-	last  *Row // rows after this one are not among the first; may be nil
+	last  *Row // a row that sorts after this one is not kept; may be nil
 }
 
 func (t *Top) add(r *Row) {

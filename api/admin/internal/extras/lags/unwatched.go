@@ -19,7 +19,7 @@ type BrokerList struct {
 	// nil if there are no such groups.
 	Unwatched *lag.Snapshot
 
-	shares []*inspect.Group // only in the list of shareGroups
+	shares []*inspect.Group // the share groups; set only in the list that the type shareGroups caches
 }
 
 // EndsUnknown says why the ends of some partitions of the unwatched groups are unknown, or is nil.
@@ -81,8 +81,8 @@ func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(
 	return s.again.visit(s.ctx, s.groups, suspects, visit)
 }
 
-// visit asks the broker again for each group that is in both among and suspects. It calls the function visit for each group that
-// it could read.
+// visit reads some groups from the broker again: the groups in the list among that are also in suspects. It calls the argument
+// visit for each group that it could read.
 func (read readAgain) visit(ctx context.Context, among []*inspect.Group, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	isSuspect := make(map[string]bool, len(suspects))
 	for _, g := range suspects {

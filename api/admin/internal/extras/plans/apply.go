@@ -52,11 +52,11 @@ func withAuthor(by history.Actor) history.Actor {
 	return by
 }
 
-// submission is a plan as its group has received it, and the group's response.
+// submission holds the request that a plan was converted to, and the group's response to it.
 type submission struct {
 	group.SetOffsets
 	group.OffsetsSet
-	isUnchecked bool           // the group is hidden from the account, so the broker could not be asked about it
+	isUnchecked bool           // ACLs hide the group from kcoord's account, so kcoord could not ask the broker about it
 	atBroker    *inspect.Group // nil unless the plan goes to the broker
 }
 

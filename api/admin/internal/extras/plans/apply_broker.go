@@ -51,7 +51,7 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	if after := pl.claimForBroker(ctx, s.Group); err == nil && (after.Owner != ownership.Broker || after.Stamp != before.Stamp) {
 		err = status.Errorf(codes.Aborted, "the broker has the changes, but group %q may have moved meanwhile: check it with kcoord offsets list", s.Group)
 	}
-	_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience) // so that a crash cannot lose the author
+	_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience) // wait until the history has the change, so that a crash cannot lose its author
 	return true, err
 }
 

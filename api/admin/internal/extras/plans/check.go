@@ -29,7 +29,7 @@ func (pl *Planner) Check(ctx context.Context, plan *Plan, o CheckOptions) (c Che
 	}
 	g := s.atBroker
 	if g == nil {
-		g, _ = pl.Inspector.Group(ctx, plan.Group, false) // nil for an import
+		g, _ = pl.Inspector.Group(ctx, plan.Group, false) // nil for an import, because the broker still owns the group
 	}
 	c.IsNew = g != nil && g.IsMissing()
 	switch outdated, isOutdated := errors.AsType[*OutdatedError](err); {

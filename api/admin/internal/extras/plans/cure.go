@@ -38,7 +38,7 @@ const (
 type Cure struct {
 	Group      string
 	Choice     Choice
-	Partitions inspect.Selection // further input
+	Partitions inspect.Selection // input partitions that the operator names, in addition to the known ones
 	// Start and Time say where a partition without an offset begins, like Reset.Target and Reset.Number.
 	Start Target
 	Time  int64
@@ -147,7 +147,7 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 		return nil, nil, err
 	}
 	refused := membercheck.Decode(stored)
-	if refused.IsGuarded { // the record learns of the broker's commits only later
+	if refused.IsGuarded { // the broker owns the group, so the stored record may lack its latest commits
 		for _, o := range g.Offsets {
 			refused.Commit(time.Now(), []membercheck.Offset{{TopicPartition: o.TopicPartition(), Offset: o.Offset}})
 		}
@@ -175,7 +175,7 @@ func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, 
 	for _, o := range g.Offsets {
 		known = append(known, o.Topic)
 	}
-	asked := slices.DeleteFunc(named.Topics(), func(name string) bool { return !entity.IsTopicName(name) }) // PlanReset explains a wrong name
+	asked := slices.DeleteFunc(named.Topics(), func(name string) bool { return !entity.IsTopicName(name) }) // drop invalid names here; PlanReset reports them
 	topics, err := pl.Broker.CurrentTopics(ctx, slices.Compact(slices.Sorted(slices.Values(append(asked, known...)))))
 	if err != nil {
 		return nil, nil, status.Error(codes.Unavailable, err.Error())

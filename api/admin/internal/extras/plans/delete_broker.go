@@ -52,7 +52,7 @@ func (pl *Planner) DeleteAtBroker(ctx context.Context, id string, by history.Act
 		err = nil
 	}
 	n.Watcher().Announce(id, p.Answered(err == nil))
-	_ = inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) // so that a crash cannot lose the author
+	_ = inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) // wait until the history has the deletion, so that a crash cannot lose its author
 	for _, o := range g.Offsets {
 		deleted = append(deleted, group.OffsetChange{Topic: o.Topic, Partition: o.Partition, Expected: o.Offset, New: -1})
 	}
@@ -72,7 +72,7 @@ func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, planPatience)
 	defer cancel()
 	err := pl.verify(ctx, g.ID, planPatience)
-	if err == nil && n.Watcher().Status().Sampled != nil { // only the log shows the offsets in hidden topics
+	if err == nil && n.Watcher().Status().Sampled != nil { // a watcher that polls cannot see offsets in topics that ACLs hide
 		err = inspect.CheckNoHiddenTopics(ctx, pl.Inspector.Brokers(), g.ID)
 	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {

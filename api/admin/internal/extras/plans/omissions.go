@@ -39,8 +39,8 @@ func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) 
 	return report(r)
 }
 
-// reportUnknown reports the selected groups that a restore to a time leaves out because kcoord keeps no history of them. It skips
-// the groups in the sorted list known, which get their own results.
+// reportUnknown reports the selected groups for which kcoord keeps no history, because a restore to a time must leave them out.
+// It skips the groups in the argument known, which get their own results. That list must be sorted.
 func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []string, report func(Report) error) error {
 	ids, err := pl.unwatchedGroups(ctx, req)
 	if err != nil {
@@ -84,9 +84,10 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 	return ids, append(warnings, more...), err
 }
 
-// omittedAsDenied reports a gap in the plan: the plan cannot restore the removed offsets of topics that kcoord's account may not
-// describe. It returns the groups that may have lost such offsets in one of the chosen batches, and a warning that names the
-// topics. The warning includes the topics of later removals, because the operator may mean to undo those instead.
+// omittedAsDenied finds the offsets that an undo cannot restore because kcoord's account may not describe their topic. These are
+// offsets that kcoord removed when the topic seemed deleted. It returns the groups that may have lost such offsets in one of the
+// chosen batches, and a warning that names the topics. The warning includes the topics of later removals, because the operator
+// may mean to undo those instead.
 func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings []string) {
 	var topics []string
 	for _, d := range h.denied {
@@ -107,7 +108,8 @@ func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings 
 		"give it that right, or select other topics with --topic", table.List(topics, len(topics), 5, strconv.Quote))}
 }
 
-// compareAdvice returns advice that names the command for showing the offsets just before the given time.
+// compareAdvice returns advice to compare a plan with the offsets just before the given time. The advice includes the command
+// that shows these offsets.
 func compareAdvice(at time.Time) string {
 	return fmt.Sprintf("compare it with `%s`", shell.Command("kcoord offsets restore --all-groups --at %s --dry-run", inspect.FormatEventTime(at.Add(-time.Second))))
 }

@@ -48,8 +48,8 @@ func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time
 }
 
 // catchUp waits for the watcher, and reports whether the watcher has seen a group's latest commit. If the watcher has a problem,
-// catchUp waits only if the group has committed recently. Otherwise a command that plans many groups would wait in vain for each
-// one.
+// catchUp waits only if the group has committed recently. Without this rule, a command that plans many groups would wait in vain
+// for each one.
 func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time.Time) bool {
 	isInVain := n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late
 	return !isInVain && inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) == nil
@@ -59,14 +59,15 @@ func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time
 type author int
 
 const (
-	toolOrMember   author = iota // it needs no warning
-	outsiderOrTool               // the history cannot tell them apart
+	toolOrMember   author = iota // a tool or a group member, which needs no warning
+	outsiderOrTool               // the history cannot tell an outsider from a tool
 	outsider                     // a consumer that is no member
 )
 
-// judgeLatestCommit tells who made the latest commit of a group without members. committed is the time of that commit. If the
-// history has no event for the commit, it came either from a consumer, or from a plan that committed the current offsets again.
-// Before the time knownSince, this node cannot tell these two apart, because it remembers no earlier plans.
+// judgeLatestCommit tells who made the latest commit of a group without members. committed is the time of that commit.
+//
+// If the history has no event for the commit, it came either from a consumer, or from a plan that committed the current offsets
+// again. This node remembers its plans only from the time knownSince on, so it cannot tell the two apart for an earlier commit.
 func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {
@@ -103,10 +104,10 @@ func (pl *Planner) noteCommit(s submission) {
 		return
 	case !slices.ContainsFunc(s.Changes, func(c group.OffsetChange) bool { return c.New != c.Expected }):
 		at = latestCommit(n, s.Group, time.Now())
-	case at.IsZero(): // a plan at the broker
+	case at.IsZero(): // the plan was applied at the broker, so its commit time is unknown
 		return
 	}
-	id := s.Group // the timer must not keep the changes
+	id := s.Group // a copy, so that the timer does not keep s and its changes in memory
 	pl.commits.Store(id, at)
 	time.AfterFunc(diagnosis.Late, func() { pl.commits.CompareAndDelete(id, at) })
 }

@@ -65,7 +65,7 @@ type UnclearError struct {
 	Candidates []history.Event
 
 	group, advice string
-	addition      string // ends the message
+	addition      string // text that is appended to the error message
 }
 
 func (e *UnclearError) Error() string {
@@ -77,7 +77,7 @@ func (e *UnclearError) Error() string {
 
 // NoMatchError refuses a pattern that selects no group, because that is probably a typo.
 type NoMatchError struct {
-	Pattern int // its index
+	Pattern int // the index of the pattern in the request
 }
 
 func (e *NoMatchError) Error() string { return "no group matches a pattern" }

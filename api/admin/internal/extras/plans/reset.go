@@ -34,8 +34,8 @@ const (
 	ToLatest
 	ToOffset // Reset.Number is the offset
 	ToTime   // Reset.Number is in milliseconds since 1970
-	Shift    // by Reset.Number
-	Set      // to Reset.Offsets
+	Shift    // adds Reset.Number to each current offset
+	Set      // Reset.Offsets has the new offsets
 	Delete
 )
 
@@ -54,7 +54,7 @@ type Reset struct {
 // clock is ahead.
 const futureAfter = 5 * time.Second
 
-// metadataNote explains a change whose offset stays.
+// metadataNote is the note for a change that sets new metadata, but keeps the offset.
 const metadataNote = "its metadata changes"
 
 const offlineNote = "the log is unknown: the partition is offline, or its broker does not answer"
@@ -111,7 +111,7 @@ func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 		plan.Changes = append(plan.Changes, *c)
 	}
 	keepUnmoved(plan.Changes, g.Offsets, req.Target == Set)
-	// Ask the group whether it allows the deletion. Its members only protect the offsets of topics that they read.
+	// Ask the group whether it allows the deletion. A group with members refuses it only for the topics that these members read.
 	if req.Target == Delete && !req.AllowMembers {
 		if _, err := pl.submit(ctx, plan, history.Actor{}, true); err != nil {
 			return nil, err

@@ -21,7 +21,7 @@ import (
 
 // restoreFacts are the inputs of a plan.
 type restoreFacts struct {
-	Events    []history.Event // judged, unless the plan is for a time
+	Events    []history.Event // classified by restore.Judge, unless the plan is for a time or reverses a group's deletion
 	Committed []cluster.Offset
 	IsOff     bool // kcoord records no history now
 	Warnings  []string
@@ -31,10 +31,10 @@ type restoreFacts struct {
 	setbacks   []history.Setback // the times during which the clock may have been behind
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
-	TopicsSince   int64 // see coordinator.HistoryStats
+	TopicsSince   int64 // when this node began to record StreamsTopics, in Unix milliseconds; 0: not yet
 	// Topics describes the named topics, and leaves out those that do not exist.
 	Topics func(names []string) (map[string]restoreTopic, error)
-	// startAdvice is Planner.startAdvice. It may be nil.
+	// startAdvice warns that kcoord's latest restart may hide a reset: see Planner.startAdvice. It may be nil.
 	startAdvice func(after time.Time) string
 }
 
@@ -127,7 +127,7 @@ func repeatedRecords(planned []Change, reversed []history.Change) (n int64) {
 			continue
 		}
 		from := *c.New
-		if resumed <= *c.Current { // otherwise the group has gone back since
+		if resumed <= *c.Current { // false if the group has moved back since the reversed change
 			from = max(from, resumed)
 		}
 		n += max(*c.Current-from, 0)
@@ -317,7 +317,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 		return r, errUnconcerned
 	case p.isOneOfMany && !isInHole && restore.IsNewer(p.Events, at):
 		return r, errNewer
-	case isInHole && len(r.Targets) == 0: // there is no plan that could be forced
+	case isInHole && len(r.Targets) == 0: // without targets, even --force would give no plan
 		return r, status.Error(codes.FailedPrecondition, hole.String())
 	case isInHole:
 		p.risks = append(p.risks, hole)
@@ -326,7 +326,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 	case len(r.Targets) == 0:
 		return r, p.notFound("offsets for %s", inspect.FormatEventTime(at))
 	}
-	if len(unknown) > 0 { // their consumers would skip records
+	if len(unknown) > 0 { // the consumers of these partitions would skip records
 		p.risks = append(p.risks, risk{
 			cause:  fmt.Sprintf("kcoord does not know the offsets of group %q for %s at %s", p.group, partitionNames(unknown), inspect.FormatEventTime(at)),
 			advice: "name the other partitions with --topic, or " + byRecordTime,

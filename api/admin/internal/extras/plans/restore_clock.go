@@ -74,9 +74,9 @@ func (p *restorePlanner) checkIsLatest(chosen *history.Event) {
 	})
 }
 
-// isOrderKnown reports whether every event that happened after the chosen one is certain to sort after it. That can fail in two
-// ways: the log does not order kcoord's events against the broker's, and the watcher forgets a group's latest time when the group
-// is deleted.
+// isOrderKnown reports whether every event that happened after the chosen one is certain to sort after it. The order is uncertain
+// in two cases. First, the log does not say whether an event of kcoord came before or after an event of the broker. Second, the
+// watcher forgets the time of a group's latest event when the group is deleted.
 func (p *restorePlanner) isOrderKnown(chosen *history.Event) bool {
 	count := map[history.Kind]int{}
 	for _, e := range p.Events {
@@ -111,7 +111,7 @@ func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartit
 // mayBeFromLater reports whether an offset to restore may have been committed after the requested time. That can happen if its
 // timestamp comes from a clock that was behind.
 func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
-	lastEntry := map[entity.TopicPartition]time.Time{} // a later event can replace this date in Target.KnownAt
+	lastEntry := map[entity.TopicPartition]time.Time{} // the time of each partition's last change before at; Target.KnownAt may be a different time
 	for _, e := range p.Events {
 		if e.At.Before(at) {
 			for _, c := range e.Changes {
@@ -130,8 +130,8 @@ func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPa
 }
 
 // isAheadOfCurrent reports whether an offset to restore is higher than the current offset, although the partition has had no
-// event since the time at. The history writes an event whenever an offset moves back. So the offset to restore must be older than
-// its timestamp says.
+// event since the time at. That reveals a wrong timestamp. The history writes an event whenever an offset moves back, and here
+// that event is dated before at. So the offset to restore must be older than its timestamp says.
 func (p *restorePlanner) isAheadOfCurrent(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
 	unchanged := maps.Clone(targets)
 	for _, e := range p.Events {

@@ -25,9 +25,9 @@ type Moment int
 // The moments.
 const (
 	BeforeLatestChange Moment = iota + 1
-	BeforeChange              // at Restore.Time
-	AtTime                    // Restore.Time
-	BeforeDeletion            // of the group
+	BeforeChange              // before the change that happened at Restore.Time
+	AtTime                    // the offsets that the group had at Restore.Time
+	BeforeDeletion            // before the group was deleted
 	beforeChosen              // before the changes in Restore.chosen, which an undo of many groups has chosen
 )
 
@@ -44,7 +44,7 @@ type Restore struct {
 	// Force accepts a risky restore with a warning. Without Force, such a restore is refused.
 	Force bool
 
-	isOneOfMany bool // PlanMany makes the request, so a group that needs no plan is no failure
+	isOneOfMany bool // set by PlanMany; a group that needs no plan is then no error
 	chosen      chosenChanges
 }
 
@@ -80,7 +80,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	f := restoreFacts{Committed: g.Offsets, IsOff: pl.Inspector.IsHistoryOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) }}
 	n := pl.Inspector.Node()
 	f.IsWatching = inspect.IsWatching(n)
-	patience := inspect.ListPatience // a group that was deleted in kcoord does not need the broker's log
+	patience := inspect.ListPatience // a short wait suffices unless the broker owns the group, even if kcoord has deleted it
 	if g.IsAtBroker {
 		patience = planPatience
 	}
@@ -124,11 +124,11 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.readGroup(ctx, id, mayAskBroker)
 	isMissingAtBroker := err == nil && g.IsAtBroker && g.IsMissing()
-	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // broker.groups may just have changed
+	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // ask for the owner again: the setting broker.groups may just have changed
 		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
 		g, err = pl.readGroup(ctx, id, mayAskBroker)
 	}
-	if inspect.IsAtBroker(err) { // a deleted group cannot be taken
+	if inspect.IsAtBroker(err) { // the error advises a take, which is impossible for a deleted group
 		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and run kcoord config reload for each node", err)
 	}
 	return g, err
@@ -156,7 +156,7 @@ func (pl *Planner) addEvents(ctx context.Context, req *Restore, f *restoreFacts)
 		f.Events, err = inspect.ReadHistory(ctx, pl.Inspector.Node(), req.Group, history.Query{Kinds: restore.Evidence})
 		return err
 	case BeforeChange:
-		until = req.Time.Add(time.Second) // see restore.UndoAt
+		until = req.Time.Add(time.Second) // Time may be in whole seconds: see restore.UndoAt
 	}
 	f.Events, f.Warnings, err = pl.Inspector.JudgedEvents(ctx, pl.Broker, req.Group, until, pl.Broker.Timeout)
 	return err

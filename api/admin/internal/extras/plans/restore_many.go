@@ -28,7 +28,7 @@ import (
 
 // RestoreMany asks for the plans of many groups.
 type RestoreMany struct {
-	Each     Restore          // without a group
+	Each     Restore          // the request for each group; its field Group is empty
 	Patterns []*regexp.Regexp // empty: all groups
 	// Since and Until make an undo reverse all changes in a range of time. Each may be zero.
 	Since, Until time.Time

@@ -71,8 +71,8 @@ func (p *restorePlanner) adviceOnRemoval(topics []string) string {
 // removals describes the topics whose offsets a group has lost.
 type removals struct {
 	events []history.Event         // the result of withoutReturned
-	topics map[string]restoreTopic // those that have these names now
-	denied []string                // kcoord may not describe these names; the rights on a deleted topic are often revoked
+	topics map[string]restoreTopic // the existing topics that have the names of the removed ones
+	denied []string                // the topics that kcoord may not describe; the rights on a deleted topic are often revoked
 }
 
 func findRemovals(events []history.Event, lookUp func([]string) (map[string]restoreTopic, error)) (r removals, err error) {

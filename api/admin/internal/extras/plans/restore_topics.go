@@ -38,7 +38,7 @@ func plannedTopicID(id [16]byte) *string {
 
 // fitToTopics checks the offsets to restore against the broker's current topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
-	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // the partitions of a refusal are known
+	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // a jump past a refused commit needs no search for other partitions
 	partitions := slices.Collect(maps.Keys(r.Targets))
 	if isJump {
 		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))
@@ -136,7 +136,7 @@ func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Ta
 			unchecked = append(unchecked, tp)
 		case t.IsStart:
 			started, c.New, c.Note = append(started, tp), &log.Start, "it had no offset"
-		case t.Offset < log.Start && !restoresOnlyMetadata(t, now): // with this offset, a consumer might jump to the end
+		case t.Offset < log.Start && !restoresOnlyMetadata(t, now): // use the log start, because a consumer with an offset below it might jump to the end
 			before = append(before, tp)
 			c.New, c.Note = &log.Start, fmt.Sprintf("offset %d is before the log", t.Offset)
 			if t.Metadata != "" {

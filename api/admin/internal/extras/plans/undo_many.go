@@ -20,7 +20,7 @@ import (
 
 // chosenChanges are the changes of one group that an undo of many groups reverses.
 type chosenChanges struct {
-	times []time.Time // of their first requests
+	times []time.Time // for each change, the time of its first request
 	// isDoubtful means that one of these changes may be a consumer's ordinary commit, and that no other change in its batch (see
 	// restore.Batches) is more certain.
 	isDoubtful bool
@@ -97,7 +97,7 @@ type manyHistories struct {
 	changes []restore.GroupChange
 	gapEnds map[string]time.Time // the end of the latest gap of each selected group that has one
 	denied  []deniedRemoval
-	clock   restore.Clock // of the selected groups
+	clock   restore.Clock // gets only the events of the selected groups
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
@@ -112,7 +112,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	var byGroup [][]restore.GroupChange
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
-			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // the plans have the warnings
+			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // ignore the warnings: each group's plan reports them
 			if err != nil {
 				return nil, err
 			}

@@ -18,8 +18,9 @@ func (pl *Planner) verify(ctx context.Context, id string, patience time.Duration
 		ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 		return verified{ids, inspect.VerifyWatcher(ctx, n, inspect.ListPatience, ids...)}
 	})
-	// Concurrent callers share one request. If it fails, this caller repeats it alone in two cases: the failure may concern
-	// another caller's group, or this caller is willing to wait longer than the shared request did.
+	// Concurrent callers share one request. If it fails, this caller sends its own request in two cases. One is that the request
+	// included other groups, which may have caused the failure. The other is that this caller is willing to wait longer than the
+	// shared request did.
 	isFinal := len(shared.ids) == 1 && patience <= inspect.ListPatience
 	if ok && (shared.err == nil || isFinal) {
 		return shared.err
