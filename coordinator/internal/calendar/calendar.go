@@ -27,8 +27,8 @@ import (
 const (
 	// minJump is the smallest change of the wall clock that counts as a jump.
 	minJump = time.Second
-	// maxStop is the longest gap between the stored date and a start that counts as elapsed time. A longer one counts as a jump
-	// of the clock.
+	// maxStop is the longest downtime that counts as elapsed time. The downtime is the gap between the stored date and the next
+	// start. A longer gap counts as a jump of the clock.
 	maxStop = 30 * time.Minute
 	// storeInterval is how often the date is stored. So at a crash, the stored date is at most this old.
 	storeInterval = 10 * time.Minute
@@ -38,11 +38,11 @@ const (
 	maxJumpAge = 365 * 24 * time.Hour
 )
 
-// jump is a jump of the wall clock. Its fields are in milliseconds. The field at is the date of the jump on the current clock, so
-// each later jump changes that field too.
+// jump is a jump of the wall clock. The field by is its size, and at is its date on the current clock, so each later jump shifts
+// at. All fields are in milliseconds.
 type jump struct {
 	at, by int64
-	stop   int64 // the part of by that may be a long stop
+	stop   int64 // the part of by that may be downtime, and not a change of the clock
 }
 
 // clocks is the state of the calendar between two jumps of the wall clock. It is immutable.
@@ -85,7 +85,7 @@ type Options struct {
 	Log    zerolog.Logger
 }
 
-// Calendar is safe for concurrent use.
+// Calendar tracks the jumps of the wall clock. It is safe for concurrent use.
 type Calendar struct {
 	o      Options
 	opened time.Time // only for its monotonic clock
@@ -95,7 +95,7 @@ type Calendar struct {
 	log storage.Log
 }
 
-// Open compares the clock with the stored date.
+// Open loads the calendar, and compares the clock with the stored date to detect a jump.
 func Open(o Options) (*Calendar, error) {
 	c := &Calendar{o: o}
 	date, jumps, err := c.load()

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// calendarShard holds one record.
+// calendarShard is the log that holds the calendar's only record.
 const calendarShard = upgrade.LedgerShard - 2
 
 // key is the key of the calendar's record. It does not begin with one of Kafka's record types, so indexes assign the record to no
@@ -18,7 +18,7 @@ const calendarShard = upgrade.LedgerShard - 2
 // release may append more.
 const key = "kcoord.calendar"
 
-// load returns the date 0 for an empty log.
+// load reads the stored date and jumps. If none are stored, the date is that of the shards' latest record, or 0.
 func (c *Calendar) load() (date int64, jumps []jump, err error) {
 	if err := c.reopen(); err != nil {
 		return 0, nil, err
@@ -55,7 +55,7 @@ func lastWrite(b storage.Backend, id storage.ShardID) (date int64) {
 	if err != nil {
 		return 0
 	}
-	// Compaction may have removed the last records.
+	// Search backwards from the end, because compaction may have removed the last records.
 	for from, step := log.End(), storage.Offset(1); from > 0 && date == 0 && err == nil; step *= 2 {
 		from = max(from-step, 0)
 		err = log.Read(from, func(_ storage.Offset, r storage.Record) error {

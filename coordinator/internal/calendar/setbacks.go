@@ -13,10 +13,10 @@ func (c *Calendar) Setbacks() (found []history.Setback) {
 	now, current := c.read()
 	// The loop below updates these values for each jump. They describe the clock as it ran after that jump, in milliseconds.
 	var (
-		behind   int64 // how far it is behind the current clock
-		stops    int64 // the part of that distance that may be long stops
-		back     int64 // how far it is behind the furthest earlier clock
-		previous int64 // the first date of the clock before it
+		behind   int64 // how far that clock is behind the current one
+		stops    int64 // the part of behind that may be downtime
+		back     int64 // how far that clock is behind the earlier clock that was furthest ahead
+		previous int64 // the date at which the clock before that one began
 	)
 	for _, j := range current.jumps {
 		behind, stops = behind+j.by, stops+j.stop
@@ -29,7 +29,7 @@ func (c *Calendar) Setbacks() (found []history.Setback) {
 		}
 		if back > 0 && behind > 0 { // later jumps have corrected the clock
 			end, by := current.jumps[i-1].at, behind
-			if duration(behind-back) > maxStop { // the rest may be long stops
+			if duration(behind-back) > maxStop { // the part of behind that exceeds back may be downtime
 				by = max(back, behind-stops)
 			}
 			found = append(found, history.Setback{

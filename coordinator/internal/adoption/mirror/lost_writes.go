@@ -13,7 +13,7 @@ import (
 
 const (
 	logWait        = time.Second      // how long a batch reads the broker's log; a later batch continues
-	maxUnexplained = 30 * time.Second // after this time without the log, foreign offsets count as a bypass
+	maxUnexplained = 30 * time.Second // if the log stays unreadable this long, unrecognized offsets count as a bypass
 )
 
 // CommitLog reads the brokers' __consumer_offsets. It is a *commitlog.Log.
@@ -21,8 +21,8 @@ type CommitLog interface {
 	Latest(ctx context.Context, group string) (commitlog.Commit, error)
 }
 
-// unexplained is the error for offsets at the broker that the mirror does not recognize, while it has not yet read the broker's
-// log to find their cause.
+// unexplained is the error for offsets at the broker that the mirror does not recognize. It applies until the mirror has read the
+// broker's log to find their cause.
 type unexplained struct {
 	since time.Time
 	cause error

@@ -18,9 +18,11 @@ const (
 )
 
 // awaitMarkers waits for the markers of the committed transactions whose offsets the mirror may be about to copy to the broker.
-// If such a transaction still lacks markers after the wait, its group is not copied in this round. Otherwise input could be
-// skipped: if kcoord were lost now, the operator would abort the rest of the transaction, but its offsets would stay at the
-// broker. Later transactions do not matter, because the rounds have already read their groups' offsets.
+// If such a transaction still lacks markers after the wait, its group is not copied in this round.
+//
+// Copying its offsets earlier could make consumers skip input. If kcoord were then lost, the operator would abort the rest of the
+// transaction, but its offsets would stay at the broker. Transactions that commit during the wait do not matter, because the
+// rounds have already read their groups' offsets.
 func awaitMarkers(ctx context.Context, all []*round, p purpose, committing func() ([]Commit, error)) {
 	rounds := slices.DeleteFunc(slices.Clone(all), func(r *round) bool { return !r.needsBroker || len(r.Offsets) == 0 })
 	if len(rounds) == 0 {
@@ -45,7 +47,7 @@ func awaitMarkers(ctx context.Context, all []*round, p purpose, committing func(
 		switch i := slices.IndexFunc(waiting, func(c Commit) bool { return c.concerns(r) }); {
 		case err != nil:
 			r.needsBroker, r.err = false, err
-		case i >= 0 && p.isChange(): // no error yet
+		case i >= 0 && p.isChange(): // a first attempt is retried without an error
 			r.needsBroker = false
 		case i >= 0:
 			r.needsBroker, r.err = false, waiting[i].obstacle()

@@ -32,14 +32,14 @@ type Config struct {
 // Group is the durable state of a group in kcoord.
 type Group struct {
 	Offsets []cluster.Offset // committed, never pending
-	Note    []byte           // nil: none
-	Exists  bool             // false: the group was deleted, and at most its note is left
-	IsNew   bool             // the broker did not have the name when kcoord created the group
-	IsHeld  bool             // a move is unfinished
+	Note    []byte           // the mirror's encoded record of the group, or nil
+	Exists  bool             // false if the group was deleted; only Note may be left then
+	IsNew   bool             // the broker had no group with this id when kcoord created it
+	IsHeld  bool             // the group is moving between kcoord and the broker
 
-	Committed  time.Time           // of the latest offset
-	IsConsumer bool                // it is a consumer group of KIP-848
-	TopicIDs   map[string][16]byte // of the topics to which the offsets belong, as far as they are known
+	Committed  time.Time           // when the latest offset was committed
+	IsConsumer bool                // the group uses the consumer protocol (KIP-848)
+	TopicIDs   map[string][16]byte // the known ids of the topics in Offsets, by name
 
 	// These fields are only set for a consumer group.
 	Epoch   int32
@@ -50,7 +50,7 @@ type Group struct {
 type Commit struct {
 	TransactionalID string
 	Decided         time.Time               // identifies the transaction
-	Concerns        func(group string) bool // reports whether a group may have its offsets
+	Concerns        func(group string) bool // reports whether the transaction may have committed offsets for a group
 	// Missing is set only if the transaction has already completed. It lists the partitions that got no marker because the
 	// brokers no longer list them.
 	Missing []string
@@ -98,7 +98,7 @@ const (
 
 // Status is the state of one group's mirror. The zero value means that the broker is up to date.
 type Status struct {
-	Age     time.Duration // of the oldest change that may be missing at the broker
+	Age     time.Duration // the age of the oldest change that may be missing at the broker
 	Bypass  string        // BypassMembers, BypassOffsets or empty
 	Problem string        // describes the bypass or the latest error
 }
@@ -107,9 +107,9 @@ type Status struct {
 // client uses directly at the broker.
 type Stats struct {
 	Enabled  bool
-	Age      time.Duration // of the oldest change that may be missing at the broker
-	Backlog  int           // groups with such changes
-	Bypassed int           // groups
+	Age      time.Duration // the age of the oldest change that may be missing at the broker
+	Backlog  int           // the number of groups whose changes may be missing at the broker
+	Bypassed int           // the number of bypassed groups
 	Writes   int64         // rounds that changed a group at the broker
 	Errors   int64         // rounds that failed
 	// Stalled is how long the attempts to copy offsets to the broker have kept failing or have been slow. It does not grow while
@@ -120,7 +120,7 @@ type Stats struct {
 // Mirror copies the committed offsets of one node's groups to the brokers. Its methods are safe for concurrent use.
 type Mirror struct {
 	store       Store
-	own, shared sources // see runNow
+	own, shared sources // runNow uses shared when its calls share their reads; all other rounds use own
 	commitLog   CommitLog
 	started     time.Time
 	log         zerolog.Logger
@@ -130,7 +130,7 @@ type Mirror struct {
 	pacer      pacer
 	commands   wait.Batcher[string, []*round]
 	committing wait.Batcher[struct{}, commits]
-	alone      atomic.Int32 // the running calls of runNow
+	alone      atomic.Int32 // the number of running calls of runNow
 	slow       sync.Map     // by node id: whether the broker's latest batch was slow
 	settings   cluster.SettingsCache
 
@@ -149,7 +149,7 @@ type Mirror struct {
 
 	mustSweep      atomic.Bool // changes may be missing from the queue
 	writes, errors atomic.Int64
-	failedAt       atomic.Int64 // the latest repeated failure, in Unix milliseconds
+	failedAt       atomic.Int64 // when a repeatedly failing group last failed, in Unix milliseconds; limits the warnings
 }
 
 // New returns a mirror that is turned off.
@@ -298,7 +298,7 @@ func (m *Mirror) Stats() Stats {
 	if m.isOn() {
 		s = m.queue.stats()
 		s.Enabled = true
-		for _, since := range []*time.Time{m.overflowed.Load(), m.unswept.Load()} { // a sweep moves the first to the second
+		for _, since := range []*time.Time{m.overflowed.Load(), m.unswept.Load()} { // a sweep moves overflowed to unswept, so read them in this order
 			if since != nil {
 				s.Age = max(s.Age, time.Since(*since))
 			}

@@ -29,10 +29,10 @@ const Label = "mirror"
 
 // note is the mirror's record of a group. It stores neither leader epochs nor metadata.
 type note struct {
-	copies []cluster.Offset // at the broker; the mirror may replace or delete them
-	left   []cluster.Offset // found at the broker for partitions that kcoord lacked; ordinary rounds do not delete them
-	sent   []write          // whose result is unknown, the latest last
-	atTake []cluster.Offset // the broker's offsets at the take, while late requests are expected
+	copies []cluster.Offset // offsets at the broker that the mirror may replace or delete
+	left   []cluster.Offset // offsets that the broker had for partitions that kcoord lacked; ordinary rounds do not delete them
+	sent   []write          // commits of the mirror whose result is unknown, oldest first
+	atTake []cluster.Offset // the broker's offsets when kcoord took the group; kept while forwarded commits may still arrive
 
 	// isBypassed means that a client has committed at the broker directly, and that the operator has not yet chosen between
 	// kcoord's offsets and the broker's. Only a restore needs this field and the next one, because each round detects a bypass
@@ -40,11 +40,11 @@ type note struct {
 	isBypassed bool
 	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
 
-	// The times are in Unix milliseconds; 0: never.
-	taken     int64 // the group came from the broker; cleared with atTake
-	refreshed int64 // all offsets were written, which restarts the broker's retention time
-	written   int64 // the broker last acknowledged a commit of the mirror
-	deleted   int64 // a round first saw that kcoord has deleted the group
+	// The following times are in Unix milliseconds. 0 means never.
+	taken     int64 // when kcoord took the group from the broker; cleared with atTake
+	refreshed int64 // when the mirror last wrote all offsets, which restarts the broker's retention time
+	written   int64 // when the broker last acknowledged a commit of the mirror
+	deleted   int64 // when a round first saw that kcoord had deleted the group
 	// unanswered is the time of the latest request that changes the group and got no response.
 	unanswered int64
 }
@@ -142,7 +142,7 @@ func decodeNote(b []byte) note {
 	n.copies, n.left, n.atTake = readOffsets(r), readOffsets(r), readOffsets(r)
 	if len(r.Rest) > 0 {
 		n.unanswered = r.Int()
-	} else if len(n.sent) > 0 { // release e65fcdbe has written the note
+	} else if len(n.sent) > 0 { // release e65fcdbe did not store the field unanswered
 		n.unanswered = n.sent[len(n.sent)-1].at
 	}
 	if len(r.Rest) > 0 {

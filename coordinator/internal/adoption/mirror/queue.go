@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	maxEntries    = 200_000 // about 35 MB; the sweep finds the changes of further groups
+	maxEntries    = 200_000 // about 35 MB; if the queue is full, a sweep over all groups finds the dropped changes
 	maxWithUrgent = 220_000 // only urgent changes may exceed maxEntries
 	minBackoff    = time.Second
 	maxBackoff    = 10 * time.Second
@@ -21,22 +21,22 @@ const (
 // lists.
 type entry struct {
 	group    string
-	since    time.Time // of the oldest change that may be missing at the broker
-	again    time.Time // of the first change since the latest round began; zero: none
-	isUrgent bool      // one of these later changes is urgent
+	since    time.Time // the time of the oldest change that may be missing at the broker
+	again    time.Time // the time of the first change since the latest round began, or zero
+	isUrgent bool      // a change since the latest round began is urgent
 	hasReset bool      // an earlier change was urgent, and no round has committed since
 	due      time.Time
 	backoff  time.Duration
-	failedAt time.Time // the end of its first failed round; valid if backoff is set
-	err      error     // of the latest round
-	list     *list     // nil during a round
+	failedAt time.Time // when the first failed round ended; valid only if backoff is set
+	err      error     // the error of the latest round
+	list     *list     // the list that holds the entry; nil during a round
 }
 
 // list contains entries in the order of their arrival. Removal is lazy: an entry belongs to the list only if its field list still
 // points to it.
 type list struct {
 	entries []*entry
-	onTime  time.Time // the end of the pause after its latest healthy batch
+	onTime  time.Time // when the pause after the list's latest healthy batch ends; any time since counts as stalled
 }
 
 // queue holds the groups whose offsets wait to be copied to the broker. It ensures that each group has only one attempt, called a

@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	maxThrottle = slowBatch // limits the pause, which also delays the groups of other brokers
+	maxThrottle = slowBatch // limits the pause for a broker's throttle time, because it delays other brokers' groups too
 
 	normalBatch = 50  // groups in one OffsetFetch
-	maxBatch    = 500 // at a high rate
+	maxBatch    = 500 // groups in one OffsetFetch if the configured rate is high
 )
 
 // pacer limits the rate of the mirror's rounds. A caller runs its batch first, and is charged afterwards, when the cost is known.
 type pacer struct {
 	mu   sync.Mutex
-	next time.Time // when all batches so far are paid
+	next time.Time // the earliest time at which the rate allows another batch
 }
 
 // pay charges a finished batch against the rate, and returns the time at which the caller's next batch may begin.

@@ -19,10 +19,10 @@ type purpose uint8
 const (
 	update purpose = iota // the group has changed
 	reset                 // like update, but an offset has moved back or was deleted
-	verify                // a sweep
+	verify                // a sweep compares the group with the broker's copy
 	retry
 	expire  // a sweep while the mirror is off; does not use the brokers
-	command // an operator waits for this round, and for those below
+	command // an operator waits for this round, as for flush, check and resume
 	flush
 	check
 	resume
@@ -57,13 +57,13 @@ type round struct {
 	Group
 	note        note
 	needsBroker bool
-	broker      *broker // nil: not asked
+	broker      *broker // nil if the round has not asked the broker
 	atBroker    []cluster.Offset
 	description
 
 	isDone     bool // the group needs no further round
 	hasWritten bool
-	keepsCopy  bool // the mirror is off, so the round has only compared
+	keepsCopy  bool // the mirror is off, so the round has left the broker's copy unchanged
 	err        error
 }
 
@@ -154,9 +154,9 @@ func (r *round) foreign() (cluster.Offset, bool) {
 		own, hasOwn := find(r.Offsets, o)
 		first, _ := find(r.note.atTake, o)
 		switch {
-		case hasOwn && o.Offset == own.Offset: // exported or imported
-		case (r.Note == nil || r.note.isBypassed && r.note.isBlank()) && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // the stale source of an import
-		case r.note.taken != 0 && hasOwn && first.Offset <= o.Offset && o.Offset < own.Offset: // a late commit
+		case hasOwn && o.Offset == own.Offset: // equal to kcoord's offset, as after an export or an import
+		case (r.Note == nil || r.note.isBypassed && r.note.isBlank()) && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // a stale offset from before the group was imported
+		case r.note.taken != 0 && hasOwn && first.Offset <= o.Offset && o.Offset < own.Offset: // a commit that kcoord forwarded before the take, and that arrived late
 		default:
 			return o, true
 		}
@@ -196,7 +196,7 @@ func (r *round) mirror(ctx context.Context) error {
 	r.adopt(now)
 	if r.needsOwnRetention() {
 		for i := range r.Offsets {
-			r.Offsets[i].LeaderEpoch = -1 // such a commit has none
+			r.Offsets[i].LeaderEpoch = -1 // a commit with its own retention time cannot carry a leader epoch
 		}
 	}
 	switch {
@@ -211,7 +211,7 @@ func (r *round) mirror(ctx context.Context) error {
 	err := r.write(ctx, now)
 	switch _, isUnknown := errors.AsType[unknownTopic](err); {
 	case isUnknown && r.purpose != command:
-		return nil // kcoord deletes the offsets of a deleted topic, and the next sweep repeats the others
+		return nil // if the topic was deleted, kcoord deletes its offsets; otherwise the next sweep writes them again
 	case err == nil && r.purpose == command && r.note.mayOvertake(r.Offsets):
 		return r.lateWrite(now)
 	}
@@ -288,7 +288,7 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	}
 	hasNoCopies := len(r.Offsets) == 0 || r.note.isBlank() // the broker may have refused all offsets
 	if hasNoCopies && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {
-		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note, because the broker keeps its empty group
+		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // a blank note is not stored, but the broker still has an empty group
 	}
 	return cmp.Or(first, r.save())
 }
@@ -324,7 +324,7 @@ func (r *round) delete(ctx context.Context, stale []cluster.Offset) (err error) 
 		return err
 	}
 	r.hasWritten = true
-	r.note.copies = without(r.note.copies, gone) // an offset that leaves the note too early looks like a bypass
+	r.note.copies = without(r.note.copies, gone) // only after the deletion, or a remaining offset would look like a bypass
 	return nil
 }
 

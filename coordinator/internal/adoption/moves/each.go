@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// each calls work for all jobs, with some of them at the same time. After the first error, or the end of the context, no
-// further job begins.
+// each calls work for all jobs, and runs up to atOnce of them at a time. No further job begins after the first error, or once the
+// context has ended.
 func each[Job any](ctx context.Context, jobs []Job, atOnce int, work func(context.Context, Job) error) error {
 	workers, working := errgroup.WithContext(ctx)
 	workers.SetLimit(atOnce)

@@ -54,7 +54,7 @@ func explainGroup(err error) error {
 	return fmt.Errorf("asking the broker: %w", err)
 }
 
-// lookUp returns a group at the broker.
+// lookUp asks the group's coordinator at the broker to describe the group.
 func (m *Groups) lookUp(ctx context.Context, id string, q cluster.Query) (cluster.Presence, error) {
 	p, err := cluster.PresenceOf(ctx, m.coordinatorOf(id), id, q)
 	if err != nil {
@@ -75,7 +75,7 @@ func (m *Groups) checkComplete(ctx context.Context, records *state.Group) error 
 		_, has := records.Offset(o.Topic, o.Partition)
 		return !has
 	}
-	if slices.ContainsFunc(offsets, isMissing) { // its first commit may just have arrived
+	if slices.ContainsFunc(offsets, isMissing) { // the partition's first commit may have arrived after kcoord read the log
 		return notYet{errors.New("its partition of " + txn.OffsetsTopic + " lacks its offsets: try again, or copy them with kcoord offsets import")}
 	}
 	return nil
@@ -89,7 +89,7 @@ func (m *Groups) describeCopy(ctx context.Context, id string, hasConsumers bool)
 	case hasConsumers && p.LacksConsumers:
 		return p, errors.New("the broker does not serve the consumer protocol: set group.protocol=classic in the members first")
 	case !hasConsumers && ctx.Err() == nil:
-		return p, nil // the later checks repeat their requests after an error
+		return p, nil // ignore an error, because the later checks send their own requests
 	}
 	return p, err
 }
@@ -141,7 +141,7 @@ func (m *Groups) transactionalIDs(ctx context.Context, producers []int64) (ids [
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = producers
 	all, err := m.Owners.Cluster.Each(ctx, req)
-	if err != nil && !errors.Is(err, cluster.ErrUnsupported) { // kcoord takes an old broker's ids at their first use
+	if err != nil && !errors.Is(err, cluster.ErrUnsupported) { // if a broker is too old to list its ids, kcoord takes them at their first use
 		return nil, explainGroup(err)
 	}
 	ids = cluster.ListedIDs(all...)

@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// notYet is an obstacle that may end by itself.
+// notYet wraps a reason why a group cannot be taken yet. The reason may go away by itself, so the take is retried.
 type notYet struct{ error }
 
 var errNotAtBroker = errors.New("the broker does not have this group")
@@ -98,7 +98,8 @@ func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, 
 	if err != nil || taken.Obstacle != "" {
 		return taken, cmp.Or(err, errors.New(taken.Obstacle))
 	}
-	// Only the broker's memory knows of a classic rebalance. During the first one, the log can still show a consumer group.
+	// A classic group's rebalance shows only in the broker's memory, and not in its log. If a consumer group has just become a
+	// classic one, the log can still show the consumer group during the first rebalance.
 	isClassic := taken.Consumer == nil || described.Type == cluster.ClassicGroup
 	if isClassic {
 		taken.State = "Dead"
@@ -135,8 +136,8 @@ func sameMembers(described cluster.Presence, taken group.Taken) bool {
 	return slices.Equal(logged, shown)
 }
 
-// checkVersion fails if the records of the finalized metadata.version cannot store the instance ids of a classic group. The
-// argument written may be nil.
+// checkVersion fails if kcoord's record format would lose the instance ids of a classic group's static members. The finalized
+// metadata.version decides that format. The argument written is the group's record at the broker, or nil.
 func (m *Groups) checkVersion(written *state.Classic) error {
 	if written == nil {
 		return nil

@@ -73,7 +73,7 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.Is(err, errOnlyGuard) && c.cause != "": // only an operator turns the check off
+		case errors.Is(err, errOnlyGuard) && c.cause != "": // only an operator's command may turn the member check off
 			r.refuse(rep, errUnchanged)
 		case errors.Is(err, errOnlyGuard):
 			m.changeGuard(rep, false, c.DryRun, r)
@@ -104,8 +104,8 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 
 var errPostponed = errors.New("the give-back would delay other groups")
 
-// eachStopped calls work for the groups without members, transactions and recent commits. It returns the other groups, and
-// those for which work has returned errPostponed.
+// eachStopped calls work for each group that has no members, no open transactions and no recent commits. It returns the other
+// groups, and those for which work has returned errPostponed.
 func (m *Groups) eachStopped(ctx context.Context, ids []string, work func(context.Context, string) error) (others []string, _ error) {
 	var mu sync.Mutex
 	err := each(ctx, ids, stoppedAtOnce, func(ctx context.Context, id string) error {
@@ -266,7 +266,7 @@ func (m *Groups) flushEarly(ctx context.Context, id string) error {
 // drain is the phase that waits until the group has neither members nor pending offsets. The group's state machine makes the
 // members leave, because it sees the give-back in the log.
 func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	if move.IsRetried { // the members could not leave meanwhile, for example because of a blocked disk
+	if move.IsRetried { // restart the time limit, because the failure (such as a blocked disk) kept the members from leaving
 		move.Began = time.Now()
 	}
 	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: 50 * time.Millisecond}
@@ -308,7 +308,7 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	if err != nil {
 		return move, err
 	}
-	if len(d.Members)+d.Transactions > 0 { // a transaction without a member has committed just before this phase
+	if len(d.Members)+d.Transactions > 0 { // a producer that names no member has added offsets to a transaction since the drain
 		return ownership.Move{Phase: draining, Serves: ownership.Kcoord, Data: move.Data}, nil
 	}
 	status, err := m.Owners.Inspect(ctx, groupName(id))
@@ -342,7 +342,7 @@ func retryMirror(ctx context.Context, id string, try func(context.Context, strin
 	for {
 		err := try(ctx, id)
 		if err != nil && ctx.Err() != nil {
-			return cmp.Or(previous, err) // it says more than the timeout
+			return cmp.Or(previous, err) // the previous error says more than the timeout
 		}
 		previous = err
 		if err == nil || mirror.IsLasting(err) || backoff.Sleep(ctx) != nil {

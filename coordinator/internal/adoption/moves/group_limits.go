@@ -16,7 +16,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// The settings with which a broker refuses members.
+// These are the broker's settings that can make it refuse a member.
 const (
 	minSession      = "group.min.session.timeout.ms"
 	maxSession      = "group.max.session.timeout.ms"
@@ -50,7 +50,7 @@ func (m *Groups) checkLimits(ctx context.Context, id string, d group.Drained) (n
 	return note, cmp.Or(err, limits.check(d))
 }
 
-// readLimits asks the broker that coordinates a group.
+// readLimits reads the limits for members from the broker that coordinates a group.
 func (m *Groups) readLimits(ctx context.Context, id string) (brokerLimits, error) {
 	found, err := m.brokers().Locate(ctx, entity.Group, []string{id})
 	if err == nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// The phases. Their names are stored.
+// These are the phases of a group's move. Their names are stored in the log.
 const (
 	copying   ownership.Phase = "copy"
 	releasing ownership.Phase = "release"
@@ -49,8 +49,8 @@ var steps = map[ownership.Phase]string{
 type GroupOptions struct {
 	Owners *owners.Owners
 	Mirror *mirror.Mirror
-	// Watcher may be nil. A move waits briefly for the watcher, so that the watcher can tell the broker's records that clients
-	// have caused from those that kcoord has caused.
+	// Watcher may be nil. A move waits briefly for the watcher to catch up with the broker's log. The watcher can then tell which
+	// records there come from clients, and which from kcoord.
 	Watcher *watcher.Watcher
 	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
 	Ask      func(group.Request) (group.Response, error)
@@ -59,7 +59,8 @@ type GroupOptions struct {
 	Writes func() metadataversion.RecordVersions
 	// CheckConsumerGroups must succeed before a consumer group is stored.
 	CheckConsumerGroups func() error
-	// CheckOffsetsReplicas is that of coordinator.Options.
+	// CheckOffsetsReplicas fails if the brokers could direct a group's clients to a coordinator that bypasses kcoord. No group is
+	// taken while it fails. It may be nil.
 	CheckOffsetsReplicas func() error
 	// Context ends when the node closes.
 	Context context.Context
@@ -71,13 +72,13 @@ type GroupOptions struct {
 type Groups struct {
 	GroupOptions
 
-	atWork atomic.Int32 // the groups that commands check or move right now
+	atWork atomic.Int32 // the number of groups that commands are checking or moving
 	// probes limits the concurrent checks that need a request of their own to the broker. The limit keeps connections free for
 	// the groups whose clients are waiting.
 	probes *semaphore.Weighted
 
 	mu     sync.Mutex
-	takes  map[string]*taking       // of the groups that are being taken
+	takes  map[string]*taking       // the running takes, by group
 	soon   map[string]bool          // the groups that GiveBackSoon works on
 	actors map[string]history.Actor // the operators that wait for moves, by group
 }
@@ -151,8 +152,8 @@ func askGroup[T any](m *Groups, req group.Request) (T, error) {
 	return typed, err
 }
 
-// wasEarly marks an attempt to take over a group that was undone because of an obstacle that may end by itself. It is stored in
-// the field Data, so that the attempt can be repeated.
+// wasEarly is the value of Move.Data for a take that was undone because of a temporary obstacle (see notYet). It tells the
+// command to repeat the take.
 const wasEarly = "early"
 
 var errRepeat = errors.New("the move was undone, and may succeed later")

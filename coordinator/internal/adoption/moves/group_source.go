@@ -29,9 +29,9 @@ type source struct {
 	reader    *topiclog.Reader
 	scanner   recordbatch.Scanner
 	codec     state.Codec
-	completed int64 // the number of the latest read that has reached the end
+	completed int64 // the number (see begun) of the latest read that has reached the end of the log
 
-	access *semaphore.Weighted // a lock for the remaining fields; a writer takes all of it
+	access *semaphore.Weighted // a read-write lock for the remaining fields; a writer acquires the full weight
 	groups *state.Groups
 	// writers has an entry for each wanted group. The entry maps a partition to the producer that committed its latest offset, if
 	// that commit was transactional.
@@ -94,7 +94,7 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 			}
 		}
 		rec := s.codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Time: time.UnixMilli(r.Timestamp), Txn: txn})
-		rec.LegacyKey = false // both kinds of keys name the same offset, and the broker keeps the later one
+		rec.LegacyKey = false // an offset's legacy key and current key are the same key to the broker, so the later record wins
 		if rec.Kind == state.KindGroup {
 			s.dropFormerType(rec.Group, storage.Offset(r.Offset))
 		}

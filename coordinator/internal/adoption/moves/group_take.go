@@ -47,7 +47,7 @@ const (
 	maxRelease = time.Minute
 )
 
-// GroupCommand is an operator's request.
+// GroupCommand contains the options of a command that moves groups.
 type GroupCommand struct {
 	DryRun bool
 	Force  bool // accept the risks of checkTxnCommits and checkRefused
@@ -100,7 +100,7 @@ func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, erro
 	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || d.Type != "" || len(status.Records) > 0 {
 		return status, cmp.Or(err, errUnchanged)
 	}
-	return status, nil // the name counts as new for a moment
+	return status, nil // kcoord stores nothing for the group, and only counts it as new for a moment
 }
 
 // taking holds the state of one call of Take, for the groups in one partition of __consumer_offsets.
@@ -109,7 +109,7 @@ type taking struct {
 	*reporter
 	GroupCommand
 	source *source
-	gate   *gate // of the whole call
+	gate   *gate // shared by all partitions of the call
 
 	hasBatch atomic.Bool // several groups share the source right now
 }
@@ -118,8 +118,8 @@ type taking struct {
 type candidate struct {
 	id        string
 	attempts  int
-	isDone    bool // it has its last report
-	wasUndone bool // by the latest round
+	isDone    bool // the group's final report has been sent
+	wasUndone bool // the latest round began the group's take, and then undid it
 
 	report   Report
 	obstacle error
@@ -127,7 +127,7 @@ type candidate struct {
 
 // round is one attempt for each remaining group of a partition.
 type round struct {
-	older  storage.Offset // see check
+	older  storage.Offset // an open transaction prevents a take only if it began before this log offset
 	isLast bool
 }
 
@@ -389,7 +389,7 @@ func (m *Groups) expectLateLeave(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // the mirror leaves the note alone during a move
+	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // safe, because the mirror does not write its record during a move
 	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: note})
 }
 

@@ -15,8 +15,8 @@ type Report struct {
 	// Detail depends on the status. For a planned move, it says how the move affects clients. For a running move, it names the
 	// current step. For a refused move, it gives the reason.
 	Detail string
-	State  string        // at the old owner; "" if it is not known
-	Held   time.Duration // how long requests have waited for a finished move
+	State  string        // the state at the old owner; "" if it is not known
+	Held   time.Duration // how long the move has delayed requests; set once it has finished
 	// Cancels means that the group or transactional id already has the requested owner, and that the command cancels its pending
 	// move to the other owner.
 	Cancels bool
@@ -40,8 +40,8 @@ const (
 	Running   Status = "running"
 	Moved     Status = "moved"
 	Waiting   Status = "waiting"   // the transactional id moves as soon as its producer can get a new producer id without an error
-	Unchanged Status = "unchanged" // the name already has this owner
-	Refused   Status = "refused"   // the name stays with its owner
+	Unchanged Status = "unchanged" // the group or transactional id already has the requested owner
+	Refused   Status = "refused"   // the group or transactional id stays with its owner
 )
 
 // errUnchanged means that a group already has the requested owner.

@@ -135,7 +135,7 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer
+	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer, so a change no longer proves that the earlier one has arrived
 	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
 	if earlier.At.IsZero() {
 		m.sentInits.Delete(id)
@@ -214,7 +214,7 @@ func (m *Txns) checkTopics(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	for _, hidden := range notes.Hidden { // a request cannot mix names and ids
+	for _, hidden := range notes.Hidden { // one request for each topic, because Metadata cannot mix names and ids
 		topic, words := kmsg.MetadataRequestTopic{Topic: &hidden.Name}, fmt.Sprintf("the topic %q", hidden.Name)
 		if hidden.ID != [16]byte{} {
 			topic, words = kmsg.MetadataRequestTopic{TopicID: hidden.ID}, "the topic with the id "+base64.RawURLEncoding.EncodeToString(hidden.ID[:])
@@ -314,7 +314,7 @@ func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsPr
 	case features.Level(resp, feature) > 0:
 	case notes.UsesVersion2:
 		return errors.New("its producer uses transaction version 2, which the broker cannot store: upgrade the broker's transaction.version, or restart the producer")
-	case offersVersion2: // older brokers lack the requests that would block the id
+	case offersVersion2: // a broker that does not offer version 2 lacks the requests that would block the id
 		return errors.New("its producer may use transaction version 2, which the broker cannot store: " +
 			"upgrade the broker's transaction.version, or give the id back without --now and restart the producer")
 	}

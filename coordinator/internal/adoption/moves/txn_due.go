@@ -98,7 +98,7 @@ func (m *Txns) Notes(send func(txn.Request) (txn.Response, error), ids ...string
 		if err != nil {
 			return nil, err
 		}
-		notes, _ := resp.(txn.MoveNotes) // an unreadable id has none
+		notes, _ := resp.(txn.MoveNotes) // an id with an unreadable record has no notes
 		if notes.WaitsFor != ownership.Nobody {
 			notes.Problem = m.failed.reason(id)
 		}
@@ -120,7 +120,7 @@ func (m *Txns) ExpireProducerChanges() {
 			cancel()
 			if errors.Is(err, errNoTxn) {
 				_, _ = m.note(txn.NoteMove{TransactionalID: id, WaitsFor: new(ownership.Nobody)})
-			} else if isLate { // each further id would wait as long
+			} else if isLate { // stop, because each further id would probably time out too
 				return
 			}
 		}

@@ -55,10 +55,10 @@ func (f *failures) allowsAttempt(id string, isStart bool) bool {
 		f.byID[strings.Clone(id)] = failure{at: time.Now(), reason: latest.reason}
 		return false
 	}
-	return isStart || time.Since(latest.at) >= retryAfter // a start may be the only chance of a producer
+	return isStart || time.Since(latest.at) >= retryAfter // a producer's start always counts, because it may be the only chance to move
 }
 
-// reason returns "" if no attempt has failed.
+// reason returns why the latest attempt to move an id has failed, or "" if none has.
 func (f *failures) reason(id string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

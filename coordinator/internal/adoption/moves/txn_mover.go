@@ -32,7 +32,7 @@ const (
 	commandWait = 5 * time.Second
 )
 
-// The details of reports.
+// These texts go into Report.Detail. They say how a move affects the producer.
 const (
 	untilProducer = "its producer starts again, or ends a transaction of version 2"
 	costOfWaiting = "no error, because the id waits until " + untilProducer
@@ -57,7 +57,8 @@ type Txns struct {
 	Log        zerolog.Logger
 	// UnwrittenMarkers returns the partitions that still need markers of a transactional id, but that the brokers no longer list.
 	UnwrittenMarkers func(id string) []string
-	// CheckVerification is that of coordinator.Options.
+	// CheckVerification reports whether the brokers ask kcoord to verify transactional writes. See the field of the same name in
+	// coordinator.Options.
 	CheckVerification func() (isKcoords bool, err error)
 
 	checkedAt atomic.Pointer[time.Time] // when checkCluster last succeeded
@@ -65,7 +66,7 @@ type Txns struct {
 	sentInits sync.Map // by id: when this node sent an InitProducerId that has no answer
 }
 
-// TxnCommand is an operator's request.
+// TxnCommand contains the options of a command that moves transactional ids.
 type TxnCommand struct {
 	To     ownership.Owner
 	DryRun bool
@@ -95,7 +96,7 @@ func (m *Txns) Move(ctx context.Context, ids []string, c TxnCommand, report func
 	}}
 	err := each(ctx, ids, txnsAtOnce, func(ctx context.Context, id string) error {
 		one := txnMove{Txns: m, TxnCommand: c, id: id, report: r.add, keepsProducer: c.Now}
-		result := one.run(ctx) // an interrupted move is only a refusal of this id
+		result := one.run(ctx) // if this move is interrupted, only this id is refused, and the others continue
 		if ctx.Err() == nil {
 			r.add(result)
 		}
@@ -133,7 +134,7 @@ func (m *Txns) awaitProducers(ctx context.Context, waiting []Report, to ownershi
 	return ctx.Err()
 }
 
-// txnMove is a command for one id.
+// txnMove applies a TxnCommand to one transactional id.
 type txnMove struct {
 	*Txns
 	TxnCommand
@@ -142,7 +143,7 @@ type txnMove struct {
 	state  string // the latest state at the old owner
 	// keepsProducer is true if the move happens now, and the current producer continues at the new owner.
 	keepsProducer bool
-	isRetired     bool // no producer is left to wait for
+	isRetired     bool // the id is retired, so there is no producer to wait for
 }
 
 // txnFacts describe an id at its owner.
@@ -150,8 +151,8 @@ type txnFacts struct {
 	status   state.Status
 	producer txn.Producer
 	timeout  time.Duration
-	started  time.Time // of the latest transaction; zero: none
-	updated  time.Time // only at kcoord
+	started  time.Time // when the latest transaction began, or zero
+	updated  time.Time // set only if kcoord owns the id
 }
 
 func (v *txnMove) result(status Status, detail string) Report {
@@ -217,7 +218,7 @@ func (v *txnMove) start(ctx context.Context) Report {
 	return v.result(Waiting, "waiting until "+untilProducer)
 }
 
-// cost says what the producer notices of the move.
+// cost describes how the move affects the producer.
 func (v *txnMove) cost() string {
 	cost := costOfWaiting
 	if v.Now {
@@ -329,7 +330,7 @@ func (v *txnMove) check(ctx context.Context, f txnFacts) error {
 	return v.checkCluster(ctx)
 }
 
-// checkNoBypass fails if the broker's current producer does not pass through kcoord.
+// checkNoBypass fails if the id's current producer talks to the broker directly, instead of through kcoord.
 func (v *txnMove) checkNoBypass(f txnFacts) error {
 	notes, err := v.note(txn.NoteMove{TransactionalID: v.id})
 	oldest := f.producer.Epoch

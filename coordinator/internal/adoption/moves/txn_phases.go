@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// All phases hold the id's requests.
+// These are the phases of a transactional id's move. The id's requests wait during all of them.
 const (
 	phaseCheck   ownership.Phase = "check"
 	phaseFence   ownership.Phase = "fence"

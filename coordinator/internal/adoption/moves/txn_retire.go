@@ -26,7 +26,7 @@ const (
 type RetireCommand struct {
 	By          txn.Client
 	User        string
-	UnusedSince time.Time // zero: any id
+	UnusedSince time.Time // if set, ids that may have been used since this time are skipped
 	DryRun      bool
 }
 
@@ -132,7 +132,7 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 	}
 	f, err := m.describeAtBroker(ctx, r.ID)
 	switch {
-	case errors.Is(err, errNoTxn), errors.Is(err, cluster.ErrUnsupported) && r.Owner == ownership.Kcoord: // no id moves with such a broker
+	case errors.Is(err, errNoTxn), errors.Is(err, cluster.ErrUnsupported) && r.Owner == ownership.Kcoord: // no id can have come to kcoord from a broker this old
 		return state.NoProducer, nil
 	case err != nil:
 		return state.NoProducer, err
@@ -142,7 +142,7 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 	if err := m.checkWrite(ctx, r.ID); err != nil || isDryRun {
 		return state.NoProducer, err
 	}
-	timeout := min(max(f.timeout, time.Second), initTimeout) // after a crash, the broker soon ends the empty transaction
+	timeout := min(max(f.timeout, time.Second), initTimeout) // short, so that the broker soon aborts the empty transaction if kcoord crashes
 	own, err := m.initAtBroker(ctx, r.ID, state.NoProducer, timeout)
 	if err != nil {
 		return own, err
@@ -160,7 +160,7 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 func (m *Txns) abortEmptyTxn(ctx context.Context, id string, p txn.Producer) error {
 	broker := cluster.CoordinatorOf(m.Owners.Cluster, txnName(id))
 	add := &kmsg.AddPartitionsToTxnRequest{Version: 2, TransactionalID: id, ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}
-	if _, err := add.RequestWith(ctx, broker); err != nil { // only partitions have error codes, but the abort fails without a transaction
+	if _, err := add.RequestWith(ctx, broker); err != nil { // the response has no error code without partitions; a failure shows in the EndTxn below
 		return err
 	}
 	end := &kmsg.EndTxnRequest{Version: 2, TransactionalID: id, ProducerID: int64(p.ID), ProducerEpoch: int16(p.Epoch)}

@@ -41,7 +41,7 @@ func (l *lookup) confirmAbsence(ctx context.Context, live []int32) (bool, error)
 	if err != nil || len(all.Topics) == 0 {
 		return false, err
 	}
-	for _, t := range all.Topics { // they may have arrived just now
+	for _, t := range all.Topics { // the broker may have learned of the internal topic just now
 		if t.Topic != nil && *t.Topic == topic {
 			return false, nil
 		}
@@ -65,10 +65,10 @@ func findOnDisks(ctx context.Context, s cluster.Sender, topic string, live []int
 		asking.Go(func() {
 			req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{wanted}}
 			resp, err := req.RequestWith(ctx, cluster.Broker(s, node))
-			if errors.Is(err, cluster.ErrUnsupported) { // not Kafka, so its lists decide
+			if errors.Is(err, cluster.ErrUnsupported) { // not a Kafka broker, so its list of topics decides
 				return
 			}
-			if err != nil || len(resp.Dirs) == 0 { // a refusal has no folders
+			if err != nil || len(resp.Dirs) == 0 { // a broker that denies the request lists no log directories
 				hasFailed.Store(true)
 				return
 			}

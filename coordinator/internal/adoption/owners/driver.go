@@ -26,7 +26,7 @@ const (
 	restoredAtOnce, maxFailing = 64, 32
 )
 
-// Moves are the parts that Start needs.
+// Moves contains the movers that run the phases of a move, for groups and for transactional ids.
 type Moves struct {
 	Groups, Txns ownership.Mover
 }
@@ -37,7 +37,7 @@ type driver struct {
 	done  sync.WaitGroup
 
 	hasBacklog  atomic.Bool // moves from before this start may be logged, but not running
-	hasRestored atomic.Bool // one of them had the phase ownership.Restored
+	hasRestored atomic.Bool // a move has had the phase ownership.Restored since this start
 	needsScan   atomic.Bool // the logs may have a move that is not running
 
 	mu      sync.Mutex
@@ -49,7 +49,7 @@ type driver struct {
 type run struct {
 	logged ownership.Move // the latest phase; guarded by driver.mu
 	ended  chan struct{}
-	last   ownership.Move // valid when ended is closed, like err
+	last   ownership.Move // the move's last phase; last and err are valid once ended is closed
 	err    error
 }
 
@@ -219,7 +219,7 @@ func (w *Owners) launch(name entity.Name, first *ownership.Move, progress Progre
 		d.mu.Lock()
 		delete(d.running, name)
 		d.mu.Unlock()
-		d.needsScan.Store(true) // drive can end before its move
+		d.needsScan.Store(true) // drive may have returned before the move was finished
 		close(r.ended)
 	})
 	return r, nil
@@ -248,13 +248,13 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 	}
 	log := w.o.Log.With().Stringer("kind", name.Kind).Str("id", name.ID).Stringer("to", m.To).Logger()
 	if m.Phase == ownership.Restored {
-		log = zerolog.Nop() // most names stay as they are, and their Mover logs the others
+		log = zerolog.Nop() // most restored names keep their owner, and the Mover logs those that do not
 	}
 	if m.IsResumed {
 		log.Info().Str("phase", string(m.Phase)).Msg("resuming an unfinished move")
 	}
 	for err == nil {
-		if m.Phase == ownership.Restored { // also after a quarantine
+		if m.Phase == ownership.Restored { // a move can also enter this phase later, after a quarantine
 			w.driver.hasRestored.Store(true)
 		}
 		progress(m, nil)

@@ -59,7 +59,7 @@ type queue struct {
 	waiting   []query
 	bytes     int
 	isRunning bool
-	timeout   error // of the latest request
+	timeout   error // set if a request has timed out; see failFast
 	timeoutAt time.Time
 }
 
@@ -233,7 +233,7 @@ func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error 
 				break
 			}
 			listed := list(ctx, l.cluster, l.kind, live)
-			l.hasTopic = len(listed) > 0 // these brokers need no topic, and their lists may be long
+			l.hasTopic = len(listed) > 0 // these brokers work without the topic, so do not fetch their long lists again
 			for _, one := range batch {
 				one.done <- cluster.Finding{Has: listed[one.id]}
 			}

@@ -27,7 +27,7 @@ const (
 	maxHold = 5 * time.Second
 	// maxID is the length of the longest id that a record can hold.
 	maxID = 1<<15 - 1
-	// questionsAtOnce is how many questions of a batch are in flight together.
+	// questionsAtOnce is how many owners the method Owners looks up at the same time.
 	questionsAtOnce = 256
 )
 
@@ -40,13 +40,14 @@ type Shards interface {
 	Keys(kind entity.Kind) []Keys
 }
 
-// Keys visits the keys of a shard's durable private records that have a prefix.
+// Keys visits the keys that begin with prefix among a shard's durable private records.
 type Keys func(prefix string, visit func(key []byte)) error
 
 // Options are the parts that Owners uses.
 type Options struct {
 	Shards Shards
-	// NoteMoves is upgrade.Versions.NoteMoves.
+	// NoteMoves records that moves exist, so that a leader with an older release resumes them. It must succeed before a move is
+	// logged. See upgrade.Versions.NoteMoves.
 	NoteMoves func() error
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all groups and transactional ids.
 	Connect func() (s cluster.Sender, disconnect func())
@@ -65,7 +66,7 @@ type Owners struct {
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	stamps  atomic.Uint64
-	left    atomic.Pointer[[2]*regexp.Regexp] // by kind: new names that are left to the broker
+	left    atomic.Pointer[[2]*regexp.Regexp] // by kind: matches the new ids that kcoord leaves to the broker
 	lookups [2]*lookup                        // by kind
 	driver  driver
 }
@@ -74,7 +75,7 @@ type Owners struct {
 func New(o Options) *Owners {
 	w := &Owners{o: o}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
-	w.stamps.Store(rand.Uint64() >> 1) // so that the stamps of two terms differ
+	w.stamps.Store(rand.Uint64() >> 1) // a random start, so that a new leader does not repeat the stamps of an earlier one
 	w.driver.running = map[entity.Name]*run{}
 	w.Leave(nil, nil)
 	if o.Connect != nil {
@@ -130,7 +131,7 @@ func (w *Owners) awaitUntil(ctx context.Context, deadline time.Time, name entity
 	if !w.Covers(name) {
 		return ownership.ErrOff
 	}
-	var logged <-chan struct{} // nil in the first round, because a phase may have been logged since the first offer
+	var logged <-chan struct{} // nil at first: offer again without a wait, because a phase may have been logged since the caller's offer
 	for why != nil {
 		var err error
 		switch {
@@ -222,7 +223,7 @@ func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.N
 	reply := func(resp any, err error) { done <- result{resp, err} }
 	if why := w.o.Shards.Offer(name, req, reply); why != nil {
 		if q, is := req.(ownership.Ask); is {
-			q.Recheck = false // it would discard the broker's answer
+			q.Recheck = false // with Recheck, the retry would discard the broker's answer
 			req = q
 		}
 		if err := w.awaitUntil(ctx, deadline, name, why, func() error { return w.o.Shards.Offer(name, req, reply) }); err != nil {

@@ -28,10 +28,10 @@ func (b *Batch) Bytes() (n int) {
 	return n
 }
 
-// AddEvent adds the results of a history.Journal.
+// AddEvent adds an event. The arguments are the results of history.Journal.Add or Repeat.
 func (b *Batch) AddEvent(r history.Record, w history.Written) {
 	b.written = append(b.written, w)
-	if last := len(b.records) - 1; last >= 0 && bytes.Equal(b.records[last].Key, r.Key) { // a repetition
+	if last := len(b.records) - 1; last >= 0 && bytes.Equal(b.records[last].Key, r.Key) { // a repeated event replaces its previous record
 		b.records = b.records[:last]
 	}
 	b.Put(r)
@@ -52,7 +52,7 @@ func (b *Batch) add(name entity.Name, s sample) {
 // Write writes a batch to a shard of groups, and waits until it is durable.
 func (k *Keeper) Write(ctx context.Context, shard int, b *Batch) error {
 	s := k.stores[shard]
-	if len(b.samples) == 0 { // nothing is read, so a walk need not wait
+	if len(b.samples) == 0 { // a write without samples reads nothing, so it needs no lock
 		return k.writeLocked(ctx, s, b)
 	}
 	return s.locked(ctx, func() error { return k.writeLocked(ctx, s, b) })

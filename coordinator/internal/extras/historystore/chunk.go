@@ -12,8 +12,8 @@ import (
 // These are the streams that the Keeper writes. Each of their records is a chunk. The constants are stored on disk, so they must
 // never change.
 const (
-	recentSamples                = history.RecentSamples // one small record for each name, which each new sample rewrites
-	olderSamples  history.Stream = 's'                   // the full records of recentSamples, and the samples that a walk has packed
+	recentSamples                = history.RecentSamples // one small record for each entity; each new sample rewrites it
+	olderSamples  history.Stream = 's'                   // records of recentSamples that became full, and samples that a walk has packed
 	minorEvents   history.Stream = 'm'                   // packed events; see isMinor
 	majorEvents   history.Stream = 'x'                   // the other packed events
 )
@@ -42,7 +42,7 @@ const (
 // chunk is a series of samples or events. It is stored as its format, three varints and its body.
 type chunk struct {
 	count        int
-	first, last  int64 // the times of the entries, in milliseconds
+	first, last  int64 // the times of the first and the last entry, in milliseconds
 	body         []byte
 	isCompressed bool
 }

@@ -17,7 +17,7 @@ func (k *Keeper) AddDismissal(ctx context.Context, shard int, id string, by hist
 	e := history.Event{At: time.Now(), Kind: history.Dismissal, By: by, Dismisses: events}
 	key := history.Key{Stream: history.Events, Name: entity.Name{Kind: dismissalKind, ID: id}, At: e.At, Sequence: uint64(events[0])}
 	r := history.Record{Key: key.Bytes(), Value: history.AppendEvent(nil, e)}
-	key.Kind = entity.Group // it is news about the group
+	key.Kind = entity.Group // announce the event under the group's name, because it can change the group's findings
 	var b Batch
 	b.AddEvent(r, history.Written{Key: key, Bytes: len(r.Key) + len(r.Value)})
 	return k.Write(ctx, shard, &b)

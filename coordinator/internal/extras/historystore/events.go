@@ -11,10 +11,10 @@ import (
 // event is an encoded event, as the state machine has written it. The keeper never changes the value, so fields that later
 // releases add are preserved.
 type event struct {
-	at         int64 // of the key, in milliseconds
+	at         int64 // the time in the event's key, in milliseconds
 	sequence   uint64
 	value      []byte
-	isDeletion bool // it is in the stream history.Deletions, and stays there
+	isDeletion bool // the event is in the stream history.Deletions, and is never packed into a chunk
 }
 
 func compareEvents(a, b event) int {
@@ -29,7 +29,7 @@ func isMinor(value []byte) bool {
 	return ok && isSafeToLose && !e.EndsLostTime() && e.Origin() != history.PastRefused
 }
 
-// addEvent appends an event after the chunk's previous one, which is zero for an empty chunk.
+// addEvent appends e to the chunk. previous is the chunk's last event, or the zero event if the chunk is empty.
 func (c *chunk) addEvent(previous, e *event) {
 	c.body = binary.AppendVarint(binary.AppendVarint(c.body, e.at-previous.at), int64(e.sequence-previous.sequence))
 	c.body = varint.AppendSized(c.body, e.value)

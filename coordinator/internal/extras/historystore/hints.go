@@ -17,12 +17,12 @@ import (
 type hints struct {
 	mu       sync.Mutex
 	groups   map[string]*hint
-	pruneAt  int // the number of groups from which add prunes them
+	pruneAt  int // add calls prune when groups reaches this size
 	prunedAt time.Time
 	expiries int // the number of groups with isExpiry
 
-	news        history.News // since the latest TakeNews
-	commitBytes int          // of news.Commits
+	news        history.News // collected since the latest call of TakeNews
+	commitBytes int          // the size of news.Commits
 
 	loading sync.Mutex
 	loaded  int // the number of shards whose stored events were added
@@ -30,8 +30,8 @@ type hints struct {
 
 // hint has the times of a group's recent events, in milliseconds since 1970.
 type hint struct {
-	reset      int64                          // of the latest event that may be a mistake, including an expiry
-	isExpiry   bool                           // an expiry has added the group
+	reset      int64                          // the time of the latest offset change that may be a mistake, or of an expiry
+	isExpiry   bool                           // the hint was created because of an expiry
 	rebalances [diagnosis.MinRebalances]int64 // the latest ones, oldest first
 }
 
@@ -62,7 +62,7 @@ func (h *hints) addNew(w history.Written) {
 	w.ID = strings.Clone(w.ID)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if g := h.groups[w.ID]; g != nil && g.hasReset(time.Now().UnixMilli()) { // any later event can change the judgement
+	if g := h.groups[w.ID]; g != nil && g.hasReset(time.Now().UnixMilli()) { // any later event can change whether the reset counts as a mistake
 		if h.news.Changed == nil {
 			h.news.Changed = map[string]time.Time{}
 		}
@@ -76,7 +76,7 @@ func (h *hints) addNew(w history.Written) {
 	}
 }
 
-// TakeNews returns the events since its previous call.
+// TakeNews returns the changed groups and the commits that were collected since its previous call.
 func (k *Keeper) TakeNews() history.News {
 	h := &k.hints
 	h.mu.Lock()

@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Config contains the settings history.*. Zero numbers stand for the defaults.
+// Config contains the settings whose names begin with "history.". Zero numbers stand for the defaults.
 type Config struct {
 	// Enabled makes the state machines write events, and report the groups that have changed. An existing history expires whether
 	// or not Enabled is set.
@@ -41,7 +41,7 @@ type Stats struct {
 // Keeper maintains the history of all shards of a node.
 type Keeper struct {
 	groups shards.Groups
-	stores []*store        // of the groups, followed by those of transactional ids
+	stores []*store        // the stores of the group shards, followed by those of the transaction shards
 	disk   *diskspace.Disk // may be nil
 	dates  *calendar.Calendar
 	log    zerolog.Logger

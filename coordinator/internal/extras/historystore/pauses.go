@@ -105,7 +105,7 @@ func (k *Keeper) storePauses(ctx context.Context) error {
 	if slices.Equal(all, stored) {
 		return nil
 	}
-	if len(stored) == 0 { // a history that has never begun has no hole
+	if len(stored) == 0 { // an empty history has no gap to record
 		if has, err := k.hasGroupRecords(); err != nil || !has {
 			return err
 		}

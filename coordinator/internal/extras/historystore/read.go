@@ -26,7 +26,7 @@ const (
 // Events of the kind Dismissal are included only if the query names that kind, and they follow the other events.
 func (k *Keeper) Group(ctx context.Context, shard int, id string, q history.Query) ([]history.Event, error) {
 	var current []history.Event
-	if q.WithCurrent { // first, so that the events explain all its offsets
+	if q.WithCurrent { // read the current offsets first, so that the events read afterwards explain all of them
 		_, err := k.groups[shard].LookAt(id, func(m shards.GroupMachine) {
 			changes, _ := m.(*group.Machine).Sample(id, nil)
 			current = []history.Event{{At: time.Now(), Kind: history.Progress, Changes: changes}}
@@ -77,7 +77,7 @@ type reading struct {
 	samples    []record
 	events     []record // chunks of events, and deletions
 	single     []record // the stream history.Events, which can be long until the next walk packs it
-	singleSize int64    // of single, on disk
+	singleSize int64    // the size of single on disk
 }
 
 func (r *reading) streams() []history.Stream {
@@ -94,7 +94,7 @@ func (r *reading) streams() []history.Stream {
 // endOf returns an upper bound for the times of the events or samples in a record.
 func endOf(r *record) time.Time {
 	c, _ := r.header()
-	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only the events of groups are overwritten
+	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only a group's event can be repeated, which extends it past the time of its key
 		return time.UnixMilli(c.last)
 	}
 	return time.UnixMilli(c.last).Add(history.RepeatWindow)
@@ -106,7 +106,7 @@ func (r *reading) add(rec record) {
 	if c, _ := rec.header(); !r.Overlaps(time.UnixMilli(c.first), endOf(&rec)) {
 		return
 	}
-	if !hasChunks(rec.Stream) && !r.HasKind(history.DecodeKind(rec.value)) { // so that many events of other kinds do not hide these
+	if !hasChunks(rec.Stream) && !r.HasKind(history.DecodeKind(rec.value)) { // otherwise unwanted events could push the wanted ones out of the size limit
 		return
 	}
 	rec.value = slices.Clone(rec.value)
@@ -197,7 +197,7 @@ func (r *reading) exactEvents() []history.Event {
 			}
 		}
 		isFarBeyondLast := r.Last > 0 && len(found) > 2*r.Last
-		if changes > maxChanges+maxChanges/4 || isFarBeyondLast { // the margins save a sort for each record
+		if changes > maxChanges+maxChanges/4 || isFarBeyondLast { // allow some excess, so that cut does not sort after each record
 			cut()
 		}
 	}
@@ -235,8 +235,8 @@ func (r *reading) progress() (events []history.Event) {
 	return events
 }
 
-// Deleted visits the groups that no longer exist because they were deleted or have expired. Only the latest end of each group
-// counts.
+// Deleted visits the groups that no longer exist because they were deleted or have expired. It passes the event of each group's
+// latest deletion or expiry.
 func (k *Keeper) Deleted(ctx context.Context, visit func(id string, e history.Event)) error {
 	if err := awaitDurable(ctx, k.stores[:len(k.groups)]...); err != nil {
 		return err

@@ -26,12 +26,12 @@ type contents struct {
 	samples      []sample
 	minor, major []event
 	unknown      []record // chunks that this release cannot read
-	dropped      int      // events
+	dropped      int      // the number of dropped events
 }
 
-// rewrite returns the records that replace those of an entity, and how many events it has dropped to fit the entity's share of
-// the disk space. It drops unreadable chunks first. Next come samples or minor events, whichever take more space, and major
-// events come last.
+// rewrite returns the new records for an entity's history. It also returns how many events it has dropped to fit the entity's
+// share of the disk space. It drops unreadable chunks first. Next come samples or minor events, whichever take more space, and
+// major events come last.
 func rewrite(name entity.Name, old []record, l limits) (records []record, dropped int) {
 	c := decode(name, old)
 	c.expire(l)

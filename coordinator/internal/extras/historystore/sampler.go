@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// The record of recent samples is written with each sample, so it must stay small.
+	// These constants limit a group's record of recent samples. It is rewritten with each sample, so it must stay small.
 	maxRecentSamples = 16
 	maxRecentBytes   = 2 << 10
 
@@ -44,7 +44,7 @@ func (k *Keeper) keepSampling(ctx context.Context) {
 
 func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 	if k.disk.Level() >= diskspace.Blocked {
-		return nil // the groups stay due
+		return nil // the groups stay marked as unsampled, so a later round samples them
 	}
 	s := sampler{k: k, shard: k.groups[i], store: k.stores[i]}
 	if err := shards.Look(s.shard, func(m *group.Machine) { s.machine, s.ids = m, m.Unsampled() }); err != nil {

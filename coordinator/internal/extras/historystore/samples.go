@@ -60,8 +60,8 @@ func (s *sample) event() (history.Event, bool) {
 	return e, !r.IsDamaged && !epochs.IsDamaged && len(changes) == len(s.offsets)
 }
 
-// addSample appends how a sample differs from the chunk's previous one, which is zero for an empty chunk. Empty
-// partitions or epochs mean that they have not changed.
+// addSample appends s to the chunk, encoded as its difference from previous. previous is the chunk's last sample, or the zero
+// sample if the chunk is empty. Partitions or epochs that have not changed are encoded as an empty string.
 func (c *chunk) addSample(previous, s *sample) {
 	b := binary.AppendVarint(c.body, s.at-previous.at)
 	base := previous.offsets
@@ -118,7 +118,7 @@ func ReadSamples(value []byte) (all []history.Event) {
 	if !ok {
 		return nil
 	}
-	const most = 3 // enough to show a pace
+	const most = 3 // enough to show how fast the group advances
 	samples := c.appendSamples(nil)
 	for _, s := range samples[max(len(samples)-most, 0):] {
 		if e, ok := s.event(); ok {

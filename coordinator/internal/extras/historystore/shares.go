@@ -19,7 +19,7 @@ const maxShare = 16 << 20
 // one, and each of them gets a quarter as much. So all new entities of a shard and day together weigh no more than eight
 // established ones.
 type shares struct {
-	equal    int64 // the share that each name gets at least
+	equal    int64 // the least disk space that each entity gets
 	weighted int64 // the share of class 0; each further class gets a quarter of the previous one
 }
 

@@ -100,7 +100,7 @@ func topicChanges(known map[string]history.StreamsTopic, catalog *group.Catalog,
 			continue
 		case !isKnown:
 			t = history.StreamsTopic{ID: topic.ID, SeenAt: now}
-		case t.ID == topic.ID && t.ID != [16]byte{}: // it was only hidden from the account
+		case t.ID == topic.ID && t.ID != [16]byte{}: // the topic was not deleted, but only hidden from kcoord's account
 			t.GoneAt = time.Time{}
 		default:
 			t = history.StreamsTopic{ID: topic.ID, SeenAt: now, FormerGoneAt: cmp.Or(t.GoneAt, now)}

@@ -17,15 +17,15 @@ import (
 // milliseconds.
 type usage struct {
 	name           entity.Name
-	size           int64 // on disk
+	size           int64 // the size on disk
 	entries        int
 	oldest, newest int64
 
 	single       int   // events that have their own records, but could be packed
-	singleSize   int64 // of these events
+	singleSize   int64 // the size of the events that single counts
 	samples      int
 	surplus      int   // samples that thinning would certainly delete
-	latestSample int64 // of the records that were added so far
+	latestSample int64 // the time of the latest sample in the records added so far
 }
 
 // add adds a record. Records with samples must come in the order of their times.

@@ -19,7 +19,7 @@ const (
 	maxWalkInterval   = 6 * time.Hour
 	maxGrowth         = 128 << 20
 
-	// These pauses keep a walk at a few percent of a core. Bytes are sizes on disk.
+	// These pauses limit a walk to a few percent of a core. The pauses for each byte refer to the size on disk.
 	scanPausePerByte    = 20 * time.Nanosecond
 	rewritePausePerByte = 100 * time.Nanosecond
 	rewritePausePerName = time.Millisecond
@@ -103,7 +103,7 @@ func (k *Keeper) walk(ctx context.Context, setting int64) error {
 // rewrite, measure rewrites it first.
 func (k *Keeper) measure(ctx context.Context, s *store, names *census) error {
 	var arrivals []arrival
-	var sizes []int64 // of the arrivals
+	var sizes []int64 // sizes[i] belongs to arrivals[i]
 	count := func(u *usage) {
 		if u.isEstablished() {
 			names.add(0, u.size)
@@ -169,8 +169,8 @@ type rewrites struct {
 	done func(before, after *usage) // is called for each name that is completely rewritten
 
 	names  []usage
-	shares []int64 // one for each of names
-	size   int64   // of names, on disk
+	shares []int64 // shares[i] is the disk space that names[i] may take
+	size   int64   // the total size on disk of the histories in names
 }
 
 func (b *rewrites) add(ctx context.Context, u *usage, share int64) error {

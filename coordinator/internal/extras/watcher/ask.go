@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// answer is a coordinator's state of a group.
+// answer is the state of a group, as its coordinator reports it.
 type answer struct {
 	offsets  []cluster.Offset
 	presence *cluster.Presence // nil if it was not asked for
@@ -70,7 +70,7 @@ func (w *Watcher) ask(ctx context.Context, q question) []answer {
 // askCoordinator asks one coordinator about the groups q.ids[i], for each i in indexes. It stores each result in answers[i].
 func (q question) askCoordinator(ctx context.Context, broker kmsg.Requestor, indexes []int, answers []answer) {
 	var described []int
-	fetched, _ := cluster.FetchOffsets(ctx, broker, q.idsAt(indexes), q.stability) // the entries have the error
+	fetched, _ := cluster.FetchOffsets(ctx, broker, q.idsAt(indexes), q.stability) // each entry of fetched carries its own error
 	for n, i := range indexes {
 		answers[i] = answer{offsets: fetched[n].Offsets, err: fetched[n].Err}
 		if answers[i].err == nil && q.needsMembers(i, answers[i].offsets) {

@@ -28,15 +28,16 @@ const (
 type note struct {
 	history.Passage
 	at, answered time.Time // when the request and its outcome were announced
-	// isOverdue means that the broker has answered the request, and that the watcher has since read the log to its end. An
-	// overdue request is kept only if it is a deletion, because Kafka 3 answers before it has replicated the tombstones.
+	// isOverdue means that the broker has answered the request, but that the watcher has since read the log to its end without
+	// finding the request's records. An overdue request is kept only if it is a deletion, because Kafka 3 answers before it has
+	// replicated the tombstones.
 	isOverdue bool
 }
 
 // mayHaveWritten reports whether the note's request may have written a record with the given timestamp.
 func (n *note) mayHaveWritten(at time.Time) bool {
 	const clockSkew = time.Second
-	if n.isOverdue && at.Sub(n.answered) > clockSkew { // the request may have had nothing to delete
+	if n.isOverdue && at.Sub(n.answered) > clockSkew { // a later tombstone is not from this request, which may have had nothing to delete
 		return false
 	}
 	return at.Sub(n.at).Abs() < maxNoteAge
@@ -48,10 +49,10 @@ func (n *note) weight() int32 { return int32(1 + len(n.Marks)/32) }
 // authors remembers the requests that change groups at the broker, and finds the request that has written given records. It is
 // safe for concurrent use.
 type authors struct {
-	weight  atomic.Int32 // of byGroup
+	weight  atomic.Int32 // the total weight of the notes in byGroup
 	mu      sync.Mutex
 	byGroup map[string][]*note // oldest first
-	open    map[uint64]*note   // those without an outcome, by id
+	open    map[uint64]*note   // the notes of requests without an outcome yet, by request id
 }
 
 // announce remembers a request, or records its outcome. The limits do not apply to a request that carries out an operator's plan.

@@ -25,8 +25,8 @@ type comparison struct {
 	hasRecords bool     // the log has shown the group's own metadata, and not only offsets
 	revision   uint32   // see group.revision
 
-	answer         // the latest one
-	askedAt millis // the start of its request; 0 before the first one
+	answer         // the coordinator's latest answer
+	askedAt millis // when the request for that answer began; 0 before the first request
 
 	// These fields say how the watcher's copy differs from the coordinator's answers. A difference stays only if every answer has
 	// shown it, and no newer record in the log explains it.
@@ -47,7 +47,7 @@ func (s *session) beginComparisons(ids []string) (all []*comparison) {
 	}
 	for _, id := range ids {
 		g := s.find(id)
-		wasJustRefused := g != nil && now().since(g.refusedAt) < time.Minute // brokers log each refusal
+		wasJustRefused := g != nil && now().since(g.refusedAt) < time.Minute // do not ask again soon, because brokers log each refusal
 		if s.isKcoords(id) || wasJustRefused {
 			continue
 		}
@@ -87,7 +87,7 @@ func (c *comparison) copyGroup(g *group) {
 	}
 }
 
-// askAbout gives each comparison its next answer.
+// askAbout asks the coordinators about the groups, and adds each answer to the group's comparison.
 func (w *Watcher) askAbout(ctx context.Context, all []*comparison, stability cluster.Stability, sc scope) {
 	q := question{stability: stability, needsMembers: func(i int, offsets []cluster.Offset) bool {
 		return sc == withMembers || len(offsets) == 0 || len(findDifferences(all[i].entries, offsets)) > 0
@@ -205,7 +205,7 @@ func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
 			c.dropChanged(g)
 			if c.differs() {
 				suspects = append(suspects, c)
-				c.partition.isSuspect = true // other groups may differ too, and the caller may not wait for the proof
+				c.partition.isSuspect = true // other groups may differ too, and the caller may give up before a second answer confirms this one
 			} else {
 				g.askedAt = max(g.askedAt, c.takenAt)
 			}
@@ -224,7 +224,7 @@ func (c *comparison) dropChanged(g *group) {
 		_, o := g.find(d.copied.topic, d.copied.partition)
 		if !d.copied.hasOffset() {
 			hasCome := o != nil && o.offset >= 0
-			return hasCome || isRevised // after a revision, the offset may have come and gone
+			return hasCome || isRevised // if the group has changed, the offset may have been committed and deleted meanwhile
 		}
 		return o == nil || o.at != d.copied.at || o.offset != d.copied.offset.offset || o.committed != d.copied.committed
 	})

@@ -20,9 +20,9 @@ func (s *session) correct(ctx context.Context, c *comparison) {
 		return
 	}
 	since := cmp.Or(c.heldAt(g), st.previous)
-	wasPolled := !s.polledAt.IsZero() && !since.time().After(s.polledAt) // the polls have recorded all changes of that time
+	wasPolled := !s.polledAt.IsZero() && !since.time().After(s.polledAt) // the polls have already recorded the changes of that period
 	st.isQuiet = st.isQuiet || wasPolled || len(c.differences) == 0
-	st.mayLackPast = true // an unknown offset may be older than the log
+	st.mayLackPast = true // an offset that is new to the watcher may be older than the start of the log
 
 	goesBack := s.addDifferences(ctx, &st, c)
 	if c.membersDiffer {
@@ -48,7 +48,7 @@ func (s *session) correct(ctx context.Context, c *comparison) {
 	s.out.save(g)
 	if len(c.differences) > 0 {
 		s.noteDisagreement(c, g)
-		g.quietUntil = max(g.quietUntil, c.askedAt) // a log that was stalled must not repeat these changes
+		g.quietUntil = max(g.quietUntil, c.askedAt) // if the log shows these changes later, they must not get a second event
 	}
 	g.askedAt = c.askedAt
 }
@@ -62,7 +62,7 @@ func (c *comparison) heldAt(g *group) (at millis) {
 			at = min(cmp.Or(at, held), held)
 		}
 	}
-	return min(at, c.takenAt) // clients can choose the time of a commit
+	return min(at, c.takenAt) // a client can choose the time of its commit, so it may be in the future
 }
 
 // addDifferences adds the coordinator's offsets to a step, and deletes the offsets that the coordinator does not have.

@@ -14,8 +14,9 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// In two cases, the watcher must ask the coordinator which topics a group reads. The tasks of a streams group mean nothing
-// without its topology, which the watcher does not store. And the members that release 0.4.0 has stored lack their patterns.
+// In two cases, the watcher must ask the coordinator which topics a group reads. First, a streams group's records name only
+// tasks. Their topics follow from the topology, which the watcher does not store. Second, release 0.4.0 stored members without
+// their subscription patterns.
 
 const (
 	// maxDescribed is the number of groups whose descriptions are applied together.
@@ -30,7 +31,7 @@ const (
 // describer asks the brokers' coordinators which topics a group reads, for the groups whose records do not show that. It sends
 // its requests on other goroutines, so that a slow coordinator does not delay the reading of the log.
 type describer struct {
-	undescribed   map[string]bool // the queue, by group
+	undescribed   map[string]bool // the groups that are queued for a description
 	descriptions  chan []description
 	isDescribing  bool            // requests are in flight; their results arrive in descriptions
 	describeAt    time.Time       // the end of the back-off after a failure
@@ -120,7 +121,7 @@ func (s *session) applyDescriptions(all []description) {
 		case g == nil || !g.needsDescription():
 		case d.err == nil:
 			s.locked(func() { g.completeMembers(d.members) })
-		case errors.Is(d.err, kerr.GroupIDNotFound): // the log will show that
+		case errors.Is(d.err, kerr.GroupIDNotFound): // the log will show the group's deletion
 		case errors.Is(d.err, kerr.GroupAuthorizationFailed), errors.Is(d.err, kerr.TopicAuthorizationFailed):
 			if len(s.denied) == 0 {
 				s.retryDeniedAt = time.Now().Add(deniedPause)

@@ -41,7 +41,7 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 			d.Detail = ""
 		}
 	case !isDeletion:
-	case len(d.Changes) == 0: // the broker removes such groups by itself
+	case len(d.Changes) == 0: // the broker itself removes groups without offsets
 		d.Kind, d.Detail = history.GroupExpired, "or deleted: it had no offsets"
 	case !slices.ContainsFunc(d.Changes, func(c history.Change) bool { return !s.isTopicDeleted(ctx, c, d.At) }):
 		d.Kind, d.Detail = history.OffsetsDeleted, history.TopicDeleted.Phrase()
@@ -54,7 +54,7 @@ func (s *session) explain(ctx context.Context, d *draft, hasAuthor bool) {
 // explainExpiry changes an event's kind from deleted to expired if the offsets had been idle for at least the broker's retention
 // time.
 func (s *session) explainExpiry(ctx context.Context, d *draft) {
-	const slack = time.Second // between the times of a change and its record
+	const slack = time.Second // allows for the delay between a change and its record
 	idle := d.At.Sub(d.idleSince.time()) + slack
 	if idle < time.Minute {
 		return
@@ -76,7 +76,7 @@ func (s *session) isTopicDeleted(ctx context.Context, c history.Change, at time.
 	var none [16]byte
 	fact := s.findTopic(ctx, c.Topic, at)
 	if fact.isMissing {
-		hasNoLog := errors.Is(s.reason, errNoRecords) // some services never show it
+		hasNoLog := errors.Is(s.reason, errNoRecords) // some Kafka-compatible services never show __consumer_offsets
 		return !fact.lacksLog || hasNoLog
 	}
 	return fact.id != none && c.Before.TopicID != none && fact.id != c.Before.TopicID

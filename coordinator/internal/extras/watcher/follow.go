@@ -26,12 +26,12 @@ type follower struct {
 	partitions []*partition
 	refreshAt  time.Time // when refresh is due
 	scanner    recordbatch.Scanner
-	receivedAt time.Time // of the latest response
-	now        millis    // while records are applied
+	receivedAt time.Time // when the latest response arrived
+	now        millis    // the current time, updated before records are applied
 
 	results chan fetched
 	busy    map[int32]bool // the leaders with a request in flight
-	turn    int            // rotates the partitions of a request
+	turn    int            // rotates the order of the partitions from one request to the next
 
 	// These fields describe the session's first read of the log, which lasts until all partitions have caught up once.
 	began, reportedAt time.Time
@@ -51,19 +51,19 @@ type partition struct {
 	// After the state is loaded, furthest may be ahead of position, because a group with a new event is stored at once, before
 	// the position of its partition.
 	furthest topiclog.Position  // the highest position that the watcher has applied to any group
-	verified int32              // the latest leader epoch whose log is known to continue furthest; negative before the first response
+	verified int32              // the latest leader epoch whose log is known to match up to furthest; negative before the first response
 	from     int64              // the position at which the first read began, or the start of the log
-	start    int64              // of the log
-	end      int64              // of the log; -1: unknown
+	start    int64              // the log start offset
+	end      int64              // the log end offset; -1: unknown
 	pending  map[int64][]*group // the groups with offsets in an open transaction, by producer id
-	gap      *gap               // may be nil
+	gap      *gap               // set while the watcher reads past lost records, and nil otherwise
 
 	health
 
 	isBusy    bool      // a request is in flight
-	isStarved bool      // the latest response had no batch, although the log goes on
-	dueAt     time.Time // of the next request
-	err       error     // of the latest request
+	isStarved bool      // the latest response had no batch, although the log has more records
+	dueAt     time.Time // when the next request is due
+	err       error     // the error of the latest request
 	ticket    uint64    // the waiters up to this ticket need no further read of this partition
 	currentAt time.Time // the watcher has read all records that the broker had acknowledged before this time
 }
@@ -86,7 +86,7 @@ type fetched struct {
 	partitions []*partition
 	parts      []*topiclog.Part
 	began      time.Time
-	ticket     uint64 // the latest one when the request began
+	ticket     uint64 // the latest waiter's ticket when the request began
 }
 
 // partitionOf returns the partition of __consumer_offsets that holds a group's records. If that topic gets more partitions, the
@@ -106,7 +106,8 @@ func (s *session) reads(p *partition) bool {
 
 var errNoLeader = errors.New("a partition of __consumer_offsets has no leader")
 
-// dispatch sends a Fetch to each broker that has no request in flight, and leads a partition that is due to be read.
+// dispatch sends a Fetch to each broker that leads a partition that is due to be read. It skips brokers that have a request in
+// flight.
 func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 	waiters, ticket := s.waiting()
 	isWanted, began := map[*partition]bool{}, time.Now()
@@ -144,8 +145,8 @@ func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 }
 
 // priority ranks a partition within a fetch request. Partitions that a caller waits for come first. Next come starved partitions,
-// which got no batch although their log goes on. Earlier partitions can fill a response, so an empty answer proves that a
-// partition has no more records only if it comes before the busy ones.
+// which got no batch although their log has more records. The order matters because the first partitions can fill the response.
+// An empty answer for a later partition then does not prove that it has no more records.
 func (p *partition) priority(isWanted bool) (n int) {
 	if isWanted {
 		n += 2
@@ -203,7 +204,7 @@ func (s *session) receive(ctx context.Context, f fetched) error {
 		p := f.partitions[i]
 		p.isBusy = false
 		if !s.reads(p) || f.topic.ID() != s.topic.ID() || s.isBlocked {
-			continue // the source has changed meanwhile
+			continue // the watcher has paused, or has switched to polls or a new log, since the request began
 		}
 		before, err := p.Offset, part.Err
 		if err == nil {
@@ -218,7 +219,7 @@ func (s *session) receive(ctx context.Context, f fetched) error {
 				return
 			}
 			epoch := f.topic.Leader(p.number).Epoch
-			isElected := p.verified >= 0 && p.verified != epoch // the coordinator has loaded its groups again
+			isElected := p.verified >= 0 && p.verified != epoch // after an election, the new coordinator has reloaded its groups from the log
 			isNewlyExhausted := part.IsExhausted && !p.isStarved
 			p.isSuspect = p.isSuspect || isElected || isNewlyExhausted
 			p.isStarved = p.Offset == before && p.Offset < part.End
@@ -285,7 +286,7 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 				p.Offset, p.gap, err = part.Start, cmp.Or(p.gap, new(gap)), nil
 			}
 		}
-		if part.IsExhausted { // the position stays, in case the records appear later
+		if part.IsExhausted { // do not advance the position, in case the missing records appear later
 			p.end = p.Offset
 		}
 		if err == nil && p.gap != nil && p.Offset >= p.end {

@@ -39,7 +39,7 @@ func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time)
 func (w *Watcher) awaitReadSince(ctx context.Context, id string, since time.Time) error {
 	if w.hasReadSince(id, since) {
 		err := w.await(ctx, &waiter{needsNoPoll: true})
-		if err != nil || w.hasReadSince(id, since) { // a new session may have ended the wait
+		if err != nil || w.hasReadSince(id, since) { // check again, because a new session may have replaced the one that had read the log
 			return err
 		}
 	}

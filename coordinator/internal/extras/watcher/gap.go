@@ -56,7 +56,7 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 		p.isSuspect = true
 		if isTruncated {
 			p.gap.until = s.now
-			if p.at < end.nextAt { // the loss came before the new leader's first record
+			if p.at < end.nextAt { // the records were lost before the new leader wrote its first one
 				p.gap.until = min(end.nextAt-1, s.now)
 			}
 			s.warnOfTruncation(p, cut)
@@ -64,7 +64,7 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 			if p.Offset >= end.Offset {
 				p.Position = p.furthest
 			}
-			for id := range survivors { // the log may have lost their deletions
+			for id := range survivors { // recreate the groups whose deletion was lost in the truncation
 				s.begin(id, s.find(id), p.number, p.at)
 			}
 		}
@@ -155,13 +155,13 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 			g.lostSince = max(g.latest, p.at)
 		}
 		switch {
-		case o.at >= p.furthest.Offset: // it must not win over a transaction that the log still has
+		case o.at >= p.furthest.Offset: // the record is gone, so its position must not outrank a transactional commit that the log still has
 			o.at = -1
-		case kept != nil, 0 <= o.at && o.at < p.start: // no tombstone has removed its record
+		case kept != nil, 0 <= o.at && o.at < p.start: // the record is gone, but not because of a tombstone, so the offset may still exist
 			o.at = notInLog
 		}
 	}
-	if survivor.kind != noKind || p.start == 0 { // retention also removes the records of groups that still have members
+	if survivor.kind != noKind || p.start == 0 { // otherwise keep the known members, because retention may have removed their records
 		g.membership = survivor.membership
 	}
 	g.pending = survivor.pending

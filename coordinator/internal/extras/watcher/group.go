@@ -39,13 +39,13 @@ type group struct {
 	topics  []topicOffsets // sorted by name
 	pending []pendingOffsets
 
-	partition int32             // of __consumer_offsets, or polled
-	through   topiclog.Position // the stored state has all records before it
+	partition int32             // the group's partition of __consumer_offsets, or the constant polled
+	through   topiclog.Position // the stored state includes all records before this position
 
 	latest, sampled millis // the times of the latest change and the latest sample
 	quietUntil      millis // records up to this time are the mirror's, or a comparison has already found their changes
-	givenBackAt     millis // when the watcher has read the mirror's last record during a give-back; not stored
-	askedAt         millis // the start of the latest poll or comparison that has got its offsets; not stored
+	givenBackAt     millis // when the watcher read the mirror's last record during a give-back; not stored
+	askedAt         millis // the start of the latest poll or comparison that fetched the group's offsets; not stored
 	refusedAt       millis // see wasRefused; not stored
 	// The history lacks the commits between these two times. lostSince is set when the record of an offset has vanished from the
 	// log, and lostUntil when such an offset gets its next record. endGap writes the event, and clears both.
@@ -53,10 +53,10 @@ type group struct {
 	revision             uint32 // grows when members change or offsets are deleted, so that a comparison notices it; not stored
 	streaks              uint8  // the number of the latest streak: see step.streak
 
-	wasOwn   bool // kcoord had the group at its latest record
-	isCopy   bool // all its records are the mirror's, and kcoord has deleted the group
-	isDirty  bool // it has changed since it was stored
-	isStored bool // it has a record in the history's store
+	wasOwn   bool // kcoord had the group when the watcher read its latest record
+	isCopy   bool // kcoord has deleted the group, and the broker has only the mirror's copy
+	isDirty  bool // the group has changed since it was stored
+	isStored bool // the group has a record in the history's store
 	// lastJoinWasMirrors means that the latest member to join was not a client. It was the temporary member that kcoord uses when
 	// it copies offsets to the broker. The field is not stored.
 	lastJoinWasMirrors bool
@@ -82,11 +82,11 @@ type offset struct {
 	metadata               string
 	habit                  history.Habit
 	reader                 *member // the member that presumably commits it, or nil; see findReaders
-	streak                 uint8   // of its commit; see step.streak
+	streak                 uint8   // the number of the streak that its commit belongs to; see step.streak
 	isDoubted              bool    // its record has vanished from the log, and no later one has been read
 }
 
-// pendingOffsets are those of an open transaction.
+// pendingOffsets are the offsets that an open transaction has committed to a group.
 type pendingOffsets struct {
 	producer int64
 	entries  []entry
@@ -128,7 +128,8 @@ func (t *topicOffsets) search(partition int32) (int, bool) {
 	return slices.BinarySearchFunc(t.offsets, partition, func(o offset, partition int32) int { return cmp.Compare(o.partition, partition) })
 }
 
-// find returns nil if the partition has no offset. The results are valid until an offset is added or removed.
+// find returns a partition's offset and its topic. The offset is nil if the partition has none. The results are valid until an
+// offset is added or removed.
 func (g *group) find(topic string, partition int32) (*topicOffsets, *offset) {
 	if i, has := g.searchTopic(topic); has {
 		t := &g.topics[i]

@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// locked calls a function that changes the state. If it panics, the session ends before a reader can see half a change.
+// locked calls change under the lock. If change panics, the session ends before a reader can see the half-changed state.
 func (w *Watcher) locked(change func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

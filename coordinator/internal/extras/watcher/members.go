@@ -28,7 +28,7 @@ const (
 // membership is the part of a group's state that changes in a rebalance.
 type membership struct {
 	kind         kind
-	isStale      bool // the readers of the offsets must be found again
+	isStale      bool // findReaders must match the offsets to the members again
 	hidesMembers bool // a poll has listed the group with members, but could not describe it; not stored
 	generation   int32
 	protocolType string    // empty if the group has never had members
@@ -38,8 +38,8 @@ type membership struct {
 
 type member struct {
 	id, clientID, host string
-	topics             []string // that it subscribes to
-	pattern            string   // the regular expression that it subscribes to, or ""
+	topics             []string // the topics that the member subscribes to
+	pattern            string   // the regular expression that the member subscribes to, or ""
 	// mayReadOthers means that the member subscribes by pattern, or that its subscription is unknown.
 	mayReadOthers bool
 	assigned      []assignment
@@ -135,7 +135,7 @@ func (g *group) findReaders(topics *kgroup.Catalog) {
 
 // turnover collects the changes of a group's members in one step.
 type turnover struct {
-	isChanged    bool       // the step has touched the membership; only then is before set
+	isChanged    bool       // the step has touched the membership; the field before is valid only then
 	before       membership // the state before the step, without members
 	joined, left []*member
 }
@@ -178,7 +178,7 @@ func (t *turnover) setMembers(g *group, members []*member) {
 	}
 }
 
-// member returns a member, which it adds if necessary.
+// member returns the member with the given id, and adds it first if the group lacks it.
 func (t *turnover) member(g *group, id string) *member {
 	i, has := g.searchMember(id)
 	if !has {
@@ -214,7 +214,7 @@ func (t *turnover) event(g *group) history.Event {
 	r := &history.Rebalance{Generation: g.generation, MemberCount: len(g.members)}
 	e, times := history.Event{Kind: history.Rebalanced, Rebalance: r}, map[string]int{}
 	for _, m := range slices.Concat(t.joined, t.left) {
-		times[m.id]++ // twice if the group has changed its kind
+		times[m.id]++ // a change of the group's type lists a member as both left and joined
 	}
 	ids := func(members []*member, cause classic.Cause) (ids []string) {
 		members = slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return times[m.id] > 1 })

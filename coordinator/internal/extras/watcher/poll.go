@@ -23,7 +23,7 @@ const (
 	pollFactor   = 10
 	// A caller that waits for all groups triggers an extra poll if the latest poll took less than cheapPoll.
 	cheapPoll = 200 * time.Millisecond
-	// groupsPerPoll limits the answers in memory.
+	// groupsPerPoll is the number of groups that are polled together. It limits the memory for their answers.
 	groupsPerPoll = 1000
 	// testGroup is a made-up group id, for requests that only test whether the brokers answer.
 	testGroup = "kcoord-access-test"
@@ -33,8 +33,8 @@ const (
 type poller struct {
 	pollAt    time.Time     // when the next poll of all groups is due
 	polledAt  time.Time     // the start of the latest poll that has listed all groups
-	pollTook  time.Duration // of the latest poll of all groups
-	pollPause time.Duration // between two such polls; see nextPause
+	pollTook  time.Duration // how long the latest poll of all groups took
+	pollPause time.Duration // the pause between two polls of all groups; see nextPause
 	answered  uint64        // the waiters up to this ticket have had their poll
 }
 
@@ -53,7 +53,7 @@ func (s *session) pollIfDue(ctx context.Context) error {
 	if isDue {
 		listed = s.list(ctx)
 	}
-	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the log may have come with the first group, and has exact events
+	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the first group may have created the log; prefer it, because it gives exact events
 		if err := s.refresh(ctx); err != nil || s.progress.source == sourceLog {
 			wait.Signal(s.wake)
 			return err
@@ -72,8 +72,8 @@ func (s *session) pollIfDue(ctx context.Context) error {
 
 // listing is the broker's list of groups.
 type listing struct {
-	groups  []*cluster.Group // those to poll
-	taken   []string         // kcoord's groups that the watcher still takes for the broker's
+	groups  []*cluster.Group // the groups to poll
+	taken   []string         // groups that kcoord owns now, but of which the watcher still has a copy
 	isEmpty bool             // the broker has shown no group at all
 	err     error
 }
@@ -164,7 +164,7 @@ func (s *session) pollAll(ctx context.Context, began time.Time, l listing) error
 		}
 		s.pollTook, s.pollAt = time.Since(began), time.Now().Add(time.Second)
 		if l.err == nil {
-			if s.pollPause == 0 || failure == nil || isRefusal(failure) || errors.Is(failure, errHiddenTopic) { // a timeout says nothing about the cost
+			if s.pollPause == 0 || failure == nil || isRefusal(failure) || errors.Is(failure, errHiddenTopic) { // the duration of a poll that timed out says nothing about the usual cost
 				s.pollPause = nextPause(s.pollPause, s.pollTook)
 			}
 			s.polledAt, s.pollAt = began, time.Now().Add(s.pollPause)
@@ -193,7 +193,7 @@ func (s *session) pollListed(ctx context.Context, groups []*cluster.Group) error
 			err = cmp.Or(err, g.OffsetsErr)
 		}
 	}
-	var emptied []string // they may have been deleted since the list
+	var emptied []string // groups that have lost all offsets, and may have been deleted since they were listed
 	s.locked(func() {
 		for _, g := range groups {
 			switch known := s.find(g.Group); {
@@ -288,14 +288,14 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 	isFirstSight := (g == nil || !g.exists()) && s.polledAt.IsZero()
 	hadMembers := g != nil && len(g.members) > 0
 	since := millis(s.polledAt.UnixMilli())
-	if g != nil && g.exists() { // a poll can list a group, and fail to get its offsets
+	if g != nil && g.exists() { // the previous poll may have listed the group, but failed to get its offsets
 		since = g.askedAt
 	}
 	st := s.begin(answer.Group, g, polled, s.now)
 	if st.g == nil {
 		return
 	}
-	g, st.mayLackPast = st.g, true // an offset also appears if the account gets a right
+	g, st.mayLackPast = st.g, true // a new offset may be an old one that the account has only now been allowed to see
 	g.askedAt = millis(asked.UnixMilli())
 	latest, wasDirty := g.latest, g.isDirty
 	st.setDescription(answer, exists)
@@ -313,7 +313,7 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 			st.entries = append(st.entries, e)
 		}
 	}
-	if !isFirstSight { // otherwise the next round adds the ids, at its own pace
+	if !isFirstSight { // for the first poll, the next periodic round adds the topic ids, at a limited rate
 		s.identifyTopics(ctx, &st, asked)
 	}
 	var gone []entry
@@ -343,7 +343,7 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 // polled event must move back each offset that d moves back. This check avoids duplicates: when the watcher switches from polling
 // back to the log, it also reads the records of the period that it has polled.
 func (s *session) wasPolled(ctx context.Context, d *draft) bool {
-	const slack = 100 * time.Millisecond // a commit has its time before it is visible
+	const slack = 100 * time.Millisecond // a commit gets its timestamp shortly before a poll can see it
 	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {
 		return false
 	}
@@ -384,12 +384,12 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 		g.protocolType = described.ProtocolType
 	case answer.GroupState == "Empty":
 		g.protocolType = cmp.Or(answer.ProtocolType, g.protocolType)
-	default: // the description has failed
+	default: // the request to describe the group has failed
 		g.hidesMembers = true
 		return
 	}
 	if k == classicKind && described.State != "Stable" && len(described.Members) > 0 && len(g.members) > 0 {
-		return // a rebalance hides the assignments
+		return // keep the known members, because the broker shows no assignments during a rebalance
 	}
 	var members []*member
 	for _, from := range described.Members {
@@ -397,6 +397,6 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 		m.setReads(from.Reads)
 		members = append(members, m)
 	}
-	g.generation = unknownGeneration // an empty group is not described, so its epoch would come and go
+	g.generation = unknownGeneration // polls get no epoch for an empty group, so using it for other states would make it flicker
 	s.setMembers(g, members)
 }

@@ -17,7 +17,7 @@ import (
 // decoder applies the broker's records to groups. It divides the records into steps. A step contains the records that one request
 // has written, as far as the log lets the decoder tell.
 type decoder struct {
-	// begin returns the step of a group for a record, or the zero step to skip the record.
+	// begin returns the step that applies a record to its group, or the zero step to skip the record.
 	begin func(id []byte, r *recordbatch.Record) step
 	// prepare is called before a step applies its entries. It may be nil.
 	prepare func(*step)
@@ -25,11 +25,11 @@ type decoder struct {
 	finish func(*step)
 
 	step    step
-	id      []byte // of the current step's group
+	id      []byte // the id of the current step's group
 	entries []entry
-	names   map[string]string // topics, so that groups share their names
-	topic   string            // the latest one
-	// unreadable counts the records that could not be decoded, and the other fields describe the latest one.
+	names   map[string]string // interned topic names, which all groups share
+	topic   string            // the topic name that was interned last
+	// unreadable counts the records that could not be decoded. problem and problemAt describe the latest of them.
 	unreadable int64
 	problem    error
 	problemAt  time.Time
@@ -80,7 +80,7 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 	}
 	switch {
 	case d.step.g == nil:
-		if r.Value == nil { // the next record may create the group
+		if r.Value == nil { // begin a new step for the next record, which may create the group
 			d.id = nil
 		}
 		return nil
@@ -95,7 +95,7 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 		d.step.g.removePending(e.topic, e.partition)
 		d.step.remove(e.topic, e.partition)
 		return nil
-	case len(d.entries) > 0 && e.committed != d.entries[0].committed: // a batch can have several requests
+	case len(d.entries) > 0 && e.committed != d.entries[0].committed: // another commit time means another request in the same batch
 		d.end()
 		d.step, d.id = d.begin(id, r), id
 	}
@@ -127,7 +127,7 @@ func (d *decoder) offset(t groupmeta.Type, r *recordbatch.Record, key []byte) (e
 		e.offset.offset, e.leaderEpoch, e.metadata, e.committed, e.topicID = v.Offset, v.LeaderEpoch, v.Metadata, millis(v.CommitTimestamp), v.TopicID
 	}
 	if n := len(d.entries); n > 0 && d.entries[n-1].metadata == e.metadata {
-		e.metadata = d.entries[n-1].metadata // shares the memory
+		e.metadata = d.entries[n-1].metadata // share one string between equal values, to save memory
 	}
 	return e, err
 }
@@ -159,7 +159,7 @@ func (d *decoder) marker(p *partition, txn storage.Txn, r *recordbatch.Record) {
 		if i < 0 {
 			continue
 		}
-		if r.Offset < g.through.Offset { // the stored offsets belong to a later transaction
+		if r.Offset < g.through.Offset { // the group's state already includes this marker, so its pending offsets belong to a later transaction
 			p.addPending(txn.Producer, g)
 			continue
 		}
@@ -192,7 +192,7 @@ var kindOfRecord = map[groupmeta.Type]kind{
 // memberRecord applies a record that is not an offset commit.
 func (s *step) memberRecord(t groupmeta.Type, r *recordbatch.Record) error {
 	k := kindOfRecord[t]
-	deletesFormerKind := r.Value == nil && s.g.kind != k // compaction can leave such tombstones
+	deletesFormerKind := r.Value == nil && s.g.kind != k // compaction can leave tombstones of the group's former type
 	if k == noKind || deletesFormerKind {
 		return nil
 	}
@@ -247,7 +247,7 @@ func (s *step) memberValue(id string, value groupmeta.Value) {
 		next.setReads(entity.Member{Topics: v.SubscribedTopicNames, Pattern: *cmp.Or(v.SubscribedTopicRegex.Ptr(), new(""))})
 		next.assigned = m.assigned
 		*m = *next
-	case *groupmeta.StreamsGroupMemberMetadataValue: // its topics and partitions come from a description
+	case *groupmeta.StreamsGroupMemberMetadataValue: // the coordinator's description supplies the member's topics and partitions
 		m, next := s.member(g, id), newMember(id, v.ClientID, v.ClientHost)
 		next.topics, next.assigned = m.topics, m.assigned
 		*m = *next

@@ -29,17 +29,17 @@ const (
 	recent = 10 * time.Second
 )
 
-// session is the watcher's state from a load until a failure. The embedded types follower, poller, describer and facts are its
-// parts.
+// session is the watcher's state in memory. It lasts from a load of the stored state until a failure. The embedded types
+// follower, poller, describer and facts are its parts.
 type session struct {
 	*Watcher
 	groups   []map[string]*group // by shard
-	progress progress            // as it is stored
+	progress progress            // the progress in the form in which it is stored
 	// isDecided means that this session has chosen between reading the log and polling. Until then, progress has the choice of
 	// the previous session.
 	isDecided bool
-	reason    error // why the source is not the log
-	failure   error // of the latest attempt to find the source, or of the latest poll
+	reason    error // why the watcher polls instead of reading the log
+	failure   error // the error of the latest attempt to choose between log and polls, or of the latest poll
 	isBlocked bool  // the watcher pauses, because the disk is almost full
 
 	decoder decoder
@@ -68,7 +68,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	if err := s.load(ctx); err != nil {
 		return err
 	}
-	if s.progress.source == history.Coordinated { // the first read writes many events, which a later call would have to load
+	if s.progress.source == history.Coordinated { // load the hints now, before the first read of the log adds many events to load
 		if _, err := w.o.History.Unusual(ctx, false); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	defer cancel()
 	fetches.Go(func() { w.guard(func() { (&sweeper{s: s}).run(fetching) }) })
 	err := panics.Try(func() error { return s.loop(ctx, fetching, &fetches) })
-	w.locked(func() { w.endSession(cmp.Or(err, ctx.Err())) }) // readers must not see the session while its requests end
+	w.locked(func() { w.endSession(cmp.Or(err, ctx.Err())) }) // hide the session from readers before waiting for its requests
 	return err
 }
 
@@ -159,7 +159,7 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 		return step{}
 	}
 	if g != nil && g.partition != p.number && g.partition == entity.Partition(name, len(s.partitions)) && g.hasLoggedOffset() {
-		return step{} // the topic has got more partitions, and clients no longer reach the group in its former one
+		return step{} // __consumer_offsets has more partitions now, and this record is in the group's former one
 	}
 	at := s.dateOf(p, millis(r.Timestamp))
 	st := s.begin(name, g, p.number, at)
@@ -217,7 +217,7 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 func (s *session) lastEnd(g *group) history.Event {
 	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
 	s.fatal = cmp.Or(s.fatal, err)
-	if end.At.After(time.Now().Add(maxSkew)) { // the date says nothing about the broker's records
+	if end.At.After(time.Now().Add(maxSkew)) { // a date in the future is wrong, and cannot be compared with the broker's records
 		end.At = time.UnixMilli(0)
 	}
 	return end
@@ -270,7 +270,7 @@ func (s *session) finish(st *step) {
 			st.isQuiet = st.at <= g.quietUntil || showsMirrorsWrites
 		}
 	}
-	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the name again
+	if !st.isQuiet && (len(st.entries) > 0 || len(g.members) > 0) { // a client uses the group id again
 		g.isCopy = false
 	}
 	isInHistory := g.partition != polled && st.at <= max(g.quietUntil, s.progress.readUntil, s.progress.polledUntil)

@@ -50,7 +50,7 @@ func (s *session) refresh(ctx context.Context) error {
 	_, isAnswer := errors.AsType[*kerr.Error](err)
 	isHopeless := (isAnswer || topic.Partitions > 0) && time.Since(s.began) >= maxUndecided
 	if !isAnswer && topic.Partitions == 0 && err != nil && !s.isDecided {
-		s.began = time.Time{} // the brokers are down
+		s.began = time.Time{} // the brokers are down, so this time does not count towards maxUndecided
 	}
 	switch hasRead := s.progress.source == sourceLog; {
 	case err == nil:
@@ -94,7 +94,7 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 		topic.Tail(ctx, s.o.Brokers, parts)
 		for _, part := range parts {
 			switch {
-			case errors.Is(part.Err, cluster.ErrBehindKcoord): // the partition does not matter
+			case errors.Is(part.Err, cluster.ErrBehindKcoord): // the error is not specific to this partition
 				return topic, cluster.ErrBehindKcoord
 			case isLasting(part.Err):
 				return topic, part.Err
@@ -211,7 +211,7 @@ func (s *session) usePolls(ctx context.Context, reason error) error {
 		s.o.Log.Warn().Msgf("kcoord polls the broker's groups, so their history is sampled: %v", reason)
 	}
 	s.locked(func() {
-		if s.reason == nil || isLasting(reason) { // an outage does not replace the reason
+		if s.reason == nil || isLasting(reason) { // a temporary error does not replace the earlier reason
 			s.reason = reason
 		}
 		s.isDecided, s.progress.source = true, sourcePoll

@@ -29,9 +29,9 @@ var (
 // health tracks the signs that a partition of __consumer_offsets does not reflect its coordinator's state. Both the session's
 // goroutine and the sweeper's change it, so both must hold the lock.
 type health struct {
-	isSuspect     bool // its groups are compared soon
+	isSuspect     bool // the sweeper must soon compare the partition's groups with their coordinator
 	failingSince  time.Time
-	answeredAt    time.Time // when its coordinator first answered during the failure
+	answeredAt    time.Time // when the coordinator first answered while reads of the partition were failing
 	disagreements int       // the corrections in a row; see noteDisagreement
 	disagreedAt   millis
 	stalled       error // why the watcher must poll

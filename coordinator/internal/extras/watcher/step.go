@@ -34,7 +34,7 @@ type step struct {
 
 	entries            []entry // the committed offsets
 	producer           int64
-	isPending, isOfTxn bool  // the entries are added to a transaction, or their transaction commits
+	isPending, isOfTxn bool  // isPending: the entries are added to an open transaction; isOfTxn: their transaction commits
 	note               *note // the request that has written the records, or nil
 	deleted            []history.Change
 	formerIDs          map[string][16]byte // see replaceID
@@ -42,7 +42,7 @@ type step struct {
 
 	// These are the results of apply.
 	events      []draft
-	hasReplaced bool // it has replaced an offset whose record was in the log
+	hasReplaced bool // the step has replaced an offset that the watcher already knew
 }
 
 // draft is a history event that is not stored yet. When the drafts are flushed, session.explain adds the event's author, and the
@@ -75,7 +75,7 @@ func (s *step) remove(topic string, partition int32) {
 		s.g.lostUntil = s.at
 	}
 	if c, had := s.g.remove(topic, partition); had {
-		if s.at < s.g.identifiedAt { // the id may be that of a topic that was created after this deletion
+		if s.at < s.g.identifiedAt { // the known topic id may belong to a topic that was recreated after this deletion
 			c.Before.TopicID = [16]byte{}
 		}
 		s.deleted = append(s.deleted, c)
@@ -193,9 +193,8 @@ func (s *step) addTopicIDs() {
 	}
 }
 
-// The log does not say who sent a commit. So commits to a group without members get one of these made-up client ids. A change
-// from one id to another looks like a new client, because consumers commit the leader epoch of their records, and most tools do
-// not.
+// The log does not say who sent a commit. So commits to a group without members get one of these made-up client ids. Consumers
+// commit the leader epoch of their records, and most tools do not. So a change from one id to another suggests a new client.
 const withEpochs, withoutEpochs, inTransaction = "with leader epochs", "without leader epochs", "in a transaction"
 
 // commitOutside applies a commit to a group without members.
@@ -262,7 +261,7 @@ func (s *step) replaceID(t *topicOffsets, id [16]byte) [16]byte {
 func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, streak uint8) {
 	c.At, c.IsPending = s.at.time(), s.isOfTxn
 	isPlan := s.note != nil && s.note.IsPlan
-	isExact := s.g.partition != polled // otherwise the change may include those of other senders
+	isExact := s.g.partition != polled // a polled change may combine the commits of several senders
 	var causes history.Cause
 	for i := range entries { // afterwards, each entry has the previous offset
 		e := &entries[i]
@@ -277,8 +276,8 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 		case isPlan:
 			next.habit = history.Habit{}
 		case s.isQuiet, isNew && s.mayLackPast:
-			*o = next // no change, and no habit
-		case o.isDoubted: // the step may stand for many commits
+			*o = next // adopt the offset without an event, and learn no habit from it
+		case o.isDoubted: // records were lost, so this step may stand for many commits
 			s.g.lostUntil, isExact = s.at, false
 			causes |= cause & (history.GoesBack | history.LooksLikeTool)
 		default:
@@ -292,7 +291,7 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 	}
 	e := history.Event{Kind: history.Committed, IsCommit: true, Presumed: presumed, Changes: s.changes(entries, causes)}
 	isReset := isPlan || causes&history.LooksLikeTool != 0
-	if !isReset { // an application may change its own metadata
+	if !isReset { // a change of metadata alone gets no event, because applications do that routinely
 		e.Changes = slices.DeleteFunc(e.Changes, history.KeepsOffset)
 	}
 	switch {

@@ -28,8 +28,8 @@ const (
 // progress says how far the watcher has got. It is stored, and the next session continues from it.
 type progress struct {
 	source    history.Source
-	topicID   [16]byte   // of __consumer_offsets
-	positions []position // the stored groups have all earlier records
+	topicID   [16]byte   // the topic id of __consumer_offsets
+	positions []position // by partition; the stored groups include all records before these positions
 	// An earlier read of the log has already written the events up to the time readUntil. polledUntil is the time of the latest
 	// event from a poll.
 	readUntil, polledUntil millis
@@ -38,12 +38,12 @@ type progress struct {
 // outbox collects the writes of the next flush.
 type outbox struct {
 	drafts      []draft
-	groups      map[*group]struct{}         // those whose copies are stored
+	groups      map[*group]struct{}         // the groups that the flush will store
 	batches     map[int]*historystore.Batch // by shard
 	hasProgress bool                        // the progress has changed
 
-	budget   int              // for samples of old records; see sampleCost
-	sequence int64            // of the next event
+	budget   int              // what is left to spend on samples of old records; see sampleCost
+	sequence int64            // the sequence number of the next event
 	changes  []history.Change // a buffer for sample
 }
 
@@ -85,7 +85,7 @@ func (s *session) sample(g *group) int {
 	if g.sampled >= g.latest || g.lostSince > 0 {
 		return 0
 	}
-	g.latest++ // at equal times, a sample would come before the event that has led to it
+	g.latest++ // date the sample after its cause, because a sample sorts before an event with the same time
 	g.sampled = g.latest
 	if c := s.o.History.Settings(); !c.Enabled || len(g.topics) == 0 || len(g.id) > history.MaxID || g.latest.time().Before(s.o.History.Expiry()) {
 		return 0
@@ -102,13 +102,13 @@ func (s *session) sample(g *group) int {
 func (s *session) flush(ctx context.Context) error {
 	o := &s.out
 	s.addEvents(ctx)
-	if err := cmp.Or(s.fatal, ctx.Err()); err != nil && len(o.groups) > 0 { // the events may lack facts
+	if err := cmp.Or(s.fatal, ctx.Err()); err != nil && len(o.groups) > 0 { // do not store events whose details may be missing because a lookup failed
 		return err
 	}
 	for g := range o.groups {
 		s.addState(g)
 	}
-	if o.hasProgress { // first, so that a later read of the log cannot repeat an event of a poll
+	if o.hasProgress { // store the progress before the events, so that a later read of the log cannot repeat a polled event
 		if err := s.storeProgress(ctx); err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (s *session) addEvents(ctx context.Context) {
 	if len(o.drafts) == 0 {
 		return
 	}
-	var journal history.Journal // it counts repetitions only within this flush, because the times may be old
+	var journal history.Journal // a new journal for each flush, because the events may have old times; repetitions merge only within it
 	o.sequence = max(o.sequence, time.Now().UnixNano())
 	journal.Begin(o.sequence)
 	o.sequence += int64(len(o.drafts))
@@ -200,7 +200,7 @@ func (s *session) load(ctx context.Context) error {
 			case isGroup:
 				g := &group{id: string(id), isStored: true}
 				c.group(g)
-				if g.latest > now() { // earlier releases store no sequence number, so events with equal times could be reversed
+				if g.latest > now() { // earlier releases store no sequence number, so new events need a later time to sort after the old ones
 					g.latest++
 				}
 				g.isStale, s.groups[i][g.id] = true, g
@@ -211,7 +211,7 @@ func (s *session) load(ctx context.Context) error {
 			case bytes.Equal(key, progressKey()):
 				c.progress(&s.progress)
 			default:
-				return nil // of a later release
+				return nil // an unknown record, from a later release
 			}
 			damage = cmp.Or(damage, c.err())
 			return ctx.Err()
@@ -229,7 +229,7 @@ func (s *session) load(ctx context.Context) error {
 	}
 	for i, at := range s.progress.positions {
 		s.partitions = append(s.partitions, newPartition(i, at))
-		s.partitions[i].isSuspect = true // the brokers may have another log by now
+		s.partitions[i].isSuspect = true // the brokers' log may have been replaced since the state was stored
 	}
 	for _, shard := range s.groups {
 		for _, g := range shard {
@@ -288,9 +288,9 @@ func (g *group) weight() int {
 // began.
 type round struct {
 	isRunning bool
-	groups    []*group   // those that remain
-	positions []position // by partition; the stored groups have all earlier records
-	dueAt     time.Time  // of the next round
+	groups    []*group   // the groups that the round has yet to store
+	positions []position // by partition: the positions when the round began
+	dueAt     time.Time  // when the next round is due
 }
 
 // stepRound does one tick's share of the periodic pass that stores the changed groups.

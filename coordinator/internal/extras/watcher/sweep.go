@@ -17,8 +17,7 @@ const (
 	groupsPerRound = 200
 	urgentPerRound = 2000
 	sweepInterval  = 30 * time.Second
-	// After it has listed all groups, the sweeper waits listPause times the number of groups before it lists them again, and at
-	// least pollInterval.
+	// The sweeper pauses between two lists of all groups. The pause is listPause for each group, but at least pollInterval.
 	listPause = 300 * time.Microsecond
 )
 

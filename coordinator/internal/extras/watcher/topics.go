@@ -24,8 +24,8 @@ type topicFact struct {
 	isMissing bool
 	lacksLog  bool // __consumer_offsets is missing too
 	isDenied  bool
-	err       error     // any other failure
-	at        time.Time // of the answer
+	err       error     // a failure other than a missing or denied topic
+	at        time.Time // when the answer arrived
 }
 
 func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
@@ -35,7 +35,7 @@ func (w *Watcher) askTopic(ctx context.Context, name string) topicFact {
 	fact := topicFact{id: t.TopicID, at: time.Now().Add(time.Millisecond)}
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		// A broker with ZooKeeper knows no topics just after its start.
+		// Check whether __consumer_offsets is missing too, because a broker with ZooKeeper knows no topics just after its start.
 		_, _, err := w.o.Brokers.Topic(ctx, entity.Topic(entity.Group))
 		fact.isMissing, fact.lacksLog = true, errors.Is(err, kerr.UnknownTopicOrPartition)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
@@ -177,7 +177,7 @@ func (s *session) learnTopicIDs(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now, s.hasCaughtUp = now(), true
-	ctx, cancel := context.WithTimeout(ctx, factTimeout) // the rounds do the rest
+	ctx, cancel := context.WithTimeout(ctx, factTimeout) // after the timeout, the periodic rounds add the remaining ids
 	defer cancel()
 	for _, shard := range s.groups {
 		for _, g := range shard {

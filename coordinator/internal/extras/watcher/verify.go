@@ -84,8 +84,8 @@ func (w *Watcher) ScanVerified(ctx context.Context, ids []string, visit func(lag
 type scope bool
 
 const (
-	onlyOffsets scope = false // for those whose offsets differ or are missing
-	withMembers scope = true  // for all
+	onlyOffsets scope = false // request members only for groups whose offsets differ or are missing
+	withMembers scope = true  // request members for all groups
 )
 
 // compareGroups compares the watcher's copies of some groups with their coordinators, and corrects the copies. It returns the

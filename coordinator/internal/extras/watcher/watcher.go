@@ -23,7 +23,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// Brokers is a *cluster.Client.
+// Brokers sends requests to the brokers. It is a *cluster.Client.
 type Brokers interface {
 	cluster.Brokers
 	topiclog.Brokers
@@ -57,10 +57,10 @@ type Watcher struct {
 	// Only the watcher's own goroutine changes the session, so that goroutine reads it without the lock. The exception is the
 	// health of a partition, which the sweeper changes too.
 	mu       sync.RWMutex
-	session  *session // nil while the state is loaded
+	session  *session // nil while the stored state is being loaded
 	problem  error    // why there is no session
 	failures int      // counts the short sessions in a row
-	ticket   uint64   // the latest one; see waiter
+	ticket   uint64   // the ticket of the latest waiter; see waiter
 	waiters  map[*waiter]struct{}
 }
 
@@ -69,16 +69,16 @@ type Watcher struct {
 // Tickets tell, without a clock, whether a read began after a wait. Each waiter takes the next ticket number, and each read notes
 // the latest number before it begins. A read can end the wait only if its number is at least the waiter's.
 type waiter struct {
-	groups   []string // polls remove those that they have got
+	groups   []string // the groups to wait for; a poll removes those that it has fetched
 	isForAll bool
 	// needsNoPoll means that the caller waits only for a read of __consumer_offsets. If the watcher cannot read that topic, the
 	// wait ends without a poll.
 	needsNoPoll bool
-	// The function then runs at the end of the wait, on the session's goroutine and under the lock. The caller is released only
-	// after the function's changes are durable. It may be nil.
+	// then is a function that runs at the end of the wait, on the session's goroutine and under the lock. It may be nil. The
+	// caller is released only after the function's changes are durable.
 	then   func(*session)
 	ticket uint64
-	err    error // the brokers refuse a poll
+	err    error // set if the brokers refuse to show a group in a poll
 	done   chan struct{}
 }
 
@@ -205,7 +205,7 @@ func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
 	case <-w.done:
 	case <-ctx.Done():
 	}
-	if err := panics.Try(func() error { return w.Status().Problem }); err != nil { // moves call this without a guard
+	if err := panics.Try(func() error { return w.Status().Problem }); err != nil { // catch panics, because a move that calls this has no recovery of its own
 		return err
 	}
 	return errors.New("kcoord has not read the broker's latest commits yet")
