@@ -63,7 +63,8 @@ func (n *Node) AddDismissal(ctx context.Context, id string, by history.Actor, ev
 	return n.history.AddDismissal(ctx, int(n.groups.Partition(id)), id, by, events)
 }
 
-// AddLogSamples adds the ranges of some topics' logs to the history. The samples of a topic must be sorted by time.
+// AddLogSamples adds samples of the start and end offsets of some topics' partitions to the history. The samples of a topic must
+// be sorted by time.
 func (n *Node) AddLogSamples(ctx context.Context, byTopic map[string][]history.LogSample) error {
 	return n.history.AddLogSamples(ctx, byTopic)
 }
@@ -111,8 +112,9 @@ func (n *Node) TxnHistory(ctx context.Context, id string, q history.Query) ([]hi
 	return n.history.Txn(ctx, shard, shard+1, id, q)
 }
 
-// TxnShardHistories returns the shard-wide history of each transaction shard, one shard after the other. A shard stores this
-// history under the empty transactional id, as copies of events of its ids. The query applies to each shard separately.
+// TxnShardHistories returns the shard-wide history of each transaction shard, one shard after the other. This history consists of
+// copies of events of the shard's transactional ids, and is stored under the empty id. The query applies to each shard
+// separately.
 func (n *Node) TxnShardHistories(ctx context.Context, q history.Query) ([]history.Event, error) {
 	return n.history.Txn(ctx, 0, len(n.txns), "", q)
 }

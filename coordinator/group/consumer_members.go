@@ -123,7 +123,7 @@ func (m *Machine) assigned(e *entry, r Assigned, _ *output) Done {
 	return Done{}
 }
 
-// ignore builds the response to a refused request whose response type has no error code. It drops the code.
+// ignore returns a Done for a refused request. It drops the error code, because Done has no field for one.
 func ignore[Req any](Req, int16) Done { return Done{} }
 
 func (m *Machine) consumerDescribe(e *entry, r ConsumerDescribe, _ *output) *kmsg.ConsumerGroupDescribeResponseGroup {

@@ -58,7 +58,7 @@ type ConsumerReply = consumer.Reply
 type ResolveRegex struct {
 	Group   string
 	Topics  map[string][]string // names by regular expression
-	Version int64               // of the catalog that the names come from
+	Version int64               // version of the catalog that the names come from
 	TooSlow []string            // expressions whose matching has timed out
 }
 

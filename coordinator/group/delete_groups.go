@@ -6,7 +6,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // kind, because kcoord does not know whether such a group has members. The response is then GROUP_ID_NOT_FOUND.
 func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	switch {
-	case !e.exists() && e.hasRefused(): // with Kafka, those commits would have created the group
+	case !e.exists() && e.hasRefused(): // in Kafka, the refused commits would have created the group
 		m.dropPrivate(e, out)
 		return deleteReply(e.id, none)
 	case e.members == nil:

@@ -12,7 +12,7 @@ func (m *Machine) findTopics(r FindTopics) (found TopicsFound) {
 	for e := range m.dir.Unsorted() {
 		switch {
 		case !e.Stored:
-		case e.hasPending, e.hadPending && !e.wasLoaded: // a group stays unloaded only if reading it has failed
+		case e.hasPending, e.hadPending && !e.wasLoaded: // groups with pending offsets load at startup, unless the read fails
 			found.Candidates = append(found.Candidates, e.id)
 		case !e.InMemory:
 			found.OnDisk = append(found.OnDisk, e.id)
@@ -69,7 +69,7 @@ func (m *Machine) removeTopicOffsets(e *entry, r setaside.Remove, out *output) (
 		if canReturn && newID == [16]byte{} && g.HasPending(topic, partition) {
 			done.HasPending = true
 			if kept[topic] == nil {
-				kept[topic] = []int32{} // isHidden needs the record
+				kept[topic] = []int32{} // write a set-aside record even without offsets: isHidden needs it
 			}
 			return
 		}

@@ -18,7 +18,7 @@ type Observed struct {
 	*kmsg.DescribeGroupsResponseGroup
 	Generation int32     // -1 if the group does not exist
 	Rebalance  Rebalance // latest rebalance; zero if there was none since the group was loaded
-	LastCommit time.Time // of the latest commit or reset; zero if the group has no offsets
+	LastCommit time.Time // time of the latest commit or reset; zero if the group has no offsets
 
 	Type     string            // "classic" or "consumer"; "" if the group does not exist
 	Consumer *ConsumerObserved // nil unless Type is "consumer"
@@ -63,7 +63,7 @@ func (m *Machine) Revision(id string) Revision {
 	case e == nil || e.members == nil:
 		return Revision{}
 	case e.classic() != nil && e.members.Changes() == 0 && e.members.Empty():
-		return Revision{members: m.noMembers} // ownMembers is no change
+		return Revision{members: m.noMembers} // a call of ownMembers alone must not change the revision
 	}
 	return Revision{e.members, e.members.Changes()}
 }

@@ -17,24 +17,24 @@ import (
 // even if the group does not exist.
 type entry struct {
 	directory.Entry
-	*resident // notResident while nothing of the group is in memory
+	*resident // points to notResident while nothing of the group is in memory
 	id        string
 
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported      change // since the latest Copy
+	reported      change // the most urgent change that was reported since the latest Copy request
 	isUnsampled   bool   // the group is in Machine.unsampled
-	wasLoaded     bool   // since the shard opened
-	hadPending    bool   // when the shard opened
-	hasRebalanced bool   // since the shard opened; only while the history is on
+	wasLoaded     bool   // the group has been loaded since the shard opened
+	hadPending    bool   // the group had pending offsets when the shard opened
+	hasRebalanced bool   // the group has rebalanced since the shard opened; set only while the history is on
 
 	quarantined bool
 	hasPending  bool // the group has pending offsets, so it stays in memory until their marker arrives
 
-	habit history.Habit // of all its partitions, while the group is evicted
+	habit history.Habit // how the group usually commits; set only while it is evicted (see saveHabits)
 
-	plainEnd storage.Offset // follows the latest offset that was written outside a transaction since the shard opened
+	plainEnd storage.Offset // log position after the group's latest non-transactional commit since the shard opened
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
@@ -44,13 +44,14 @@ type resident struct {
 	members     members // nil if the group does not exist, is in quarantine or is not supported
 	memberBytes int     // the group's part of Machine.MemberBytes
 	own         ownership.State
-	refusals    *membercheck.Cache // nil for most groups
-	resets      int                // state.Group.Resets at the latest report
+	refusals    *membercheck.Cache // the decoded record of refused commits; nil for most groups
+	resets      int                // the value of state.Group.Resets at the latest call of Machine.report
 
-	committer history.Committer // of the latest commit for which a habit has asked for an event
+	committer history.Committer // sender of the latest commit that follow has examined as possibly unusual
 }
 
-// notResident is the empty value that the entries of all groups not in memory share. It must not be changed: see residentEntry.
+// notResident is an empty value, shared by the entries of all groups that are not in memory. It must not be changed.
+// residentEntry gives an entry its own value.
 var notResident resident
 
 // residentEntry returns the entry of a group that is in memory or is being loaded.
@@ -169,7 +170,7 @@ func (m *Machine) KeepLoaded(id string, before time.Time) { m.dir.Expected(m.dir
 
 // idle reports whether the group may be evicted.
 func (e *entry) idle() bool {
-	move := e.own.Move() // a restore logs one for every group, so that phase must not keep them all in memory
+	move := e.own.Move() // the phase Restored allows eviction, because a restore puts every group into it
 	return !e.quarantined && !e.hasPending && (move == nil || move.Phase == ownership.Restored) && (e.members == nil || e.members.Idle())
 }
 

@@ -21,7 +21,7 @@
 // offsets, or is in quarantine. Otherwise it is idle and may be evicted. The directory has an entry for every stored
 // group.
 //
-// The members of all shards share Config.MaxMemberBytes. It refuses only requests that add memory. It never affects
+// The members of all shards share the limit Config.MaxMemberBytes. It applies only to requests that add memory. It never affects
 // Apply or loading, so it cannot make a replay differ.
 //
 // # Expiry
@@ -58,7 +58,8 @@
 //     INCONSISTENT_GROUP_PROTOCOL.
 //   - If the last member of the consumer protocol is static and restarts as a classic one, the group rebalances. Kafka names no
 //     leader, so new partitions are not assigned.
-//   - The retention time of an offset in an empty classic group counts from its commit. Kafka counts from when the group became empty.
+//   - The retention time of an offset counts from its commit if the classic group was already empty then. Kafka counts from when
+//     the group became empty.
 //   - An offset whose retention time overflows never expires. In Kafka it expires at once.
 //   - A stored group of an unsupported type is listed and serves its offsets. It cannot be described or deleted, because it
 //     may have members.
@@ -71,5 +72,5 @@
 //   - A commit by name counts for the old topic if all of this is true: the topic was created again directly at a broker within
 //     the last second, and the connection has committed for the old topic, has not fetched, and lowers no offset or leader epoch.
 //     The next commit counts for the new topic. Kafka keeps the first one.
-//   - An older producer epoch is refused only while the group has pending offsets of that producer.
+//   - An older producer epoch is refused only while the group's shard has pending offsets of that producer.
 package group

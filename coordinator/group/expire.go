@@ -24,8 +24,9 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
-// ShareCalendar sets the function that returns how long it takes until a retention time has certainly passed. After a jump of the
-// clock, that can be longer than the end date suggests. Like the current time, the function's result is an input of the machine.
+// ShareCalendar sets the function until, which returns the time left before a retention time has certainly passed. After a jump
+// of the clock, that can be longer than the time left before the date end. Like the current time, the function's result is an
+// input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
@@ -42,7 +43,7 @@ func (m *Machine) expire(e *entry, out *output) {
 	if e.members == nil {
 		return // the group does not exist, is in quarantine or is not supported
 	}
-	if e.own.Move() != nil { // a give-back removes members that are about to join again
+	if e.own.Move() != nil { // the group may only seem empty: a give-back removes members that will join again
 		m.checkBy(e, m.now.Add(moveGrace))
 		return
 	}
@@ -76,7 +77,8 @@ func (m *Machine) expire(e *entry, out *output) {
 // applies. Otherwise the offset expires after the retention time. paused is true if none of the group's offsets may expire now.
 func (m *Machine) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool) {
 	start, paused := e.members.RetentionStart(o.Committed)
-	// A downgrade deletes a consumer group in several steps. Meanwhile its subscriptions are incomplete.
+	// Nothing in a consumer group expires while consumer groups are turned off. A downgrade may be deleting the group in several
+	// steps, and its subscriptions are incomplete meanwhile.
 	paused = paused || e.members.Kind() == kindConsumer && !m.cfg.Consumer.Enabled
 	if !o.Expires.IsZero() {
 		return o.Expires, paused

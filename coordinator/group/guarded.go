@@ -81,7 +81,7 @@ func (m *Machine) noteGuardedPassage(e *entry, p *history.Passage, out *output) 
 		return
 	}
 	if refused := e.readRefused(); refused.Resumed == 0 {
-		refused.CommitInTxn(m.now, nil) // Follow brings the offsets
+		refused.CommitInTxn(m.now, nil) // a later membercheck.Follow request reports the offsets
 		m.writeRefused(e, refused, out)
 	}
 }

@@ -57,7 +57,7 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	if !slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return c.After.Offset != history.None }) {
 		ev.Kind = history.OffsetsDeleted
 	}
-	isOfGroup := true // the event counts even without changes
+	isOfGroup := true // the event is about the whole group, so it is written even if no offset changes
 	switch r := req.(type) {
 	case Delete:
 		ev.Kind, ev.By = history.GroupDeleted, r.By

@@ -19,7 +19,7 @@ func positionOf(o *state.Offset) history.Position {
 // changesOf returns the offset changes that the records make, sorted by partition. g is nil if the group has no records yet.
 func changesOf(g *state.Group, recs []state.Record) []history.Change {
 	var all []history.Change
-	isSorted := true // and each partition comes once
+	isSorted := true // all is sorted, and has no partition twice
 	for i := range recs {
 		r := &recs[i]
 		if r.Kind != state.KindOffset || r.Txn.Kind == storage.Pending {
@@ -42,7 +42,7 @@ func changesOf(g *state.Group, recs []state.Record) []history.Change {
 		all = append(all, c)
 	}
 	if !isSorted {
-		slices.Reverse(all) // the last record of a partition counts
+		slices.Reverse(all) // so that CompactFunc keeps the last record of each partition
 		slices.SortStableFunc(all, compareChanges)
 		all = slices.CompactFunc(all, func(a, b history.Change) bool { return compareChanges(a, b) == 0 })
 	}

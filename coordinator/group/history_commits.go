@@ -17,7 +17,7 @@ import (
 // share it.
 type Sender struct {
 	history.Actor
-	Connection uint64 // its number, or 0
+	Connection uint64 // the number of the client's connection, or 0
 	committer  history.Committer
 }
 
@@ -51,7 +51,7 @@ type txnSender struct {
 func (m *Machine) follow(e *entry, c history.Commit, recs []state.Record) (causes history.Cause) {
 	g := m.hard.Group(e.id)
 	c.At = m.now
-	lacksSender := false // the commit repeats an offset from before the start
+	lacksSender := false // the commit repeats an offset from before the shard opened, whose committer is unknown
 	for i := range recs {
 		o, last := &recs[i].Offset, committedOffset(g, &recs[i])
 		c.HasClientTime = !o.Committed.Equal(m.now)
@@ -96,7 +96,7 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 		c.HadMembers = e.members != nil && e.members.ProtocolType() != ""
 	}
 	offsets := out.Records
-	for len(offsets) > 0 && offsets[len(offsets)-1].Kind != state.KindOffset { // see notePlainCommit
+	for len(offsets) > 0 && offsets[len(offsets)-1].Kind != state.KindOffset { // skip the records that notePlainCommit adds
 		offsets = offsets[:len(offsets)-1]
 	}
 	causes := m.follow(e, c, offsets)
@@ -116,7 +116,7 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 // writeCommit writes the history event of a commit, unless the event has no changes. It sets the event's kind, unless the caller
 // has set it to Reset.
 func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
-	if ev.Kind != history.Reset { // an application may change its own metadata
+	if ev.Kind != history.Reset { // a change of only the metadata is normal for an application
 		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
 	}
 	ev.Changes = slices.DeleteFunc(ev.Changes, func(c history.Change) bool {

@@ -63,17 +63,17 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 	dropsEpoch := last.LeaderEpoch >= 0 && next.LeaderEpoch < 0
 	dropsMetadata := last.Metadata != "" && next.Metadata == ""
 	step, isOwn := next.Offset-last.Offset, last.Habit.IsOf(by)
-	usual := cmp.Or(last.Habit.Usual(), last.Offset) // no earlier step was larger than the offset itself
+	usual := cmp.Or(last.Habit.Usual(), last.Offset) // if the usual advance is unknown, the offset is an upper bound for it
 	switch {
 	case dropsEpoch, dropsMetadata:
 		return false
 	case step == 0:
 		return true
-	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // otherwise the commit that left the partition out was the awaited one
+	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // restore.Judge needs the next commit, unless that one left the partition out
 		return false
-	case isOwn && usual == 0: // a consumer has begun at an empty partition, and its first step has no measure
+	case isOwn && usual == 0: // the consumer began at an empty partition, so there is no earlier advance to compare
 		return true
-	case wasLeftOut: // the step may stand for several commits
+	case wasLeftOut: // the advance may be the sum of several commits
 		return !history.IsJump(step/history.JumpFactor, usual)
 	}
 	return !history.IsJump(step, usual)
@@ -85,7 +85,7 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 // This is a guess, because kcoord can identify a consumer that is not a group member only by its connection. Each condition below
 // prevents some admin tool from being mistaken for that consumer.
 func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer, recs []state.Record) bool {
-	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // a tool may reset one partition after the other
+	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // a tool may reset the partitions one by one
 		return false
 	}
 	moved, usual := 0, 0

@@ -31,9 +31,9 @@ type Machine struct {
 	consumers consumer.Step
 	expiry    timerheap.Sweep[*entry]
 
-	memberBytes int  // of all groups
+	memberBytes int  // memory of the members of all groups
 	mustThaw    bool // consumer groups were turned on after the latest step
-	isUnlimited bool // the step has records of a consumer group, which checks their sizes itself
+	isUnlimited bool // the step writes consumer group records, whose sizes package consumer checks
 
 	changed      func(id string, isUrgent bool) // see ReportChanges
 	sessionGrace func() time.Duration           // see ShareSessionGrace
@@ -43,8 +43,8 @@ type Machine struct {
 	journal     history.Journal
 	openedAt    storage.Offset // the end of the log when the shard opened
 	readSamples func(value []byte) []history.Event
-	sender      *Sender             // of the current request
-	txnSenders  map[int64]txnSender // by producer id, until the marker
+	sender      *Sender             // sender of the current request
+	txnSenders  map[int64]txnSender // sender of each producer's pending offsets, by producer id
 	topicID     func(topic string) [16]byte
 	isShort     func() bool // see ShareShortage
 	isBlocked   func() bool
@@ -217,7 +217,7 @@ func (m *Machine) Shift(by time.Duration) {
 	m.timers.Shift(by)
 	m.consumers.Timers.Shift(by)
 	m.expiry.Jump(by)
-	m.expiry.Shift(min(by, 0)) // a timer may have been set by the wrong date, and an early one only checks
+	m.expiry.Shift(min(by, 0)) // only move checks earlier: a wrong date may have set them, and an early check is harmless
 }
 
 // NextTimer implements machine.Machine.
@@ -280,7 +280,7 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)
-	case oldKind == kindConsumer && e.kind != oldKind: // urgent too, because the copy's type hinders a downgrade of Kafka
+	case oldKind == kindConsumer && e.kind != oldKind: // urgent too: a consumer group at the broker hinders a downgrade of Kafka
 		m.report(e, g, wentBack)
 	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone, e.kind != oldKind:
 		m.report(e, g, advanced)

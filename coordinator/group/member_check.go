@@ -23,7 +23,8 @@ func (m *Machine) MemberChecks(report *membercheck.Report) {
 	m.checked.AddTo(report, m.listedTopic, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
 }
 
-// listedTopic is a membercheck.TopicIDs.
+// listedTopic looks up a topic's id in the catalog, as a membercheck.TopicIDs. While there is no catalog, every topic counts as
+// existing.
 func (m *Machine) listedTopic(name string) (id [16]byte, exists bool) {
 	catalog := m.consumers.Catalog()
 	t, isListed := catalog.ByName(name)
@@ -51,7 +52,7 @@ func (e *entry) readRefused() *membercheck.Record {
 	return membercheck.Decode(nil)
 }
 
-// decodeRefused returns nil for a missing value.
+// decodeRefused decodes a record of refused commits, using the entry's cache. It returns nil if value is nil.
 func (e *entry) decodeRefused(value []byte) *membercheck.Record {
 	if value == nil {
 		e.refusals = nil
@@ -215,12 +216,12 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		return
 	}
 	refused := e.readRefused()
-	mayReturn := func(name string) ([16]byte, bool) { // an absent topic keeps its way back
+	mayReturn := func(name string) ([16]byte, bool) { // a missing topic may return, so its refusals still count
 		id, _ := m.listedTopic(name)
 		return id, true
 	}
 	if len(refused.WithoutEnded(mayReturn).Topics) == 0 {
-		refused = membercheck.Decode(nil) // new topics have replaced those of the earlier refusals
+		refused = membercheck.Decode(nil) // the topics of the earlier refusals were all created again, so start anew
 	}
 	if refused.Count == 0 {
 		refused.Inputs = m.subscriptions(e)
@@ -298,7 +299,7 @@ func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *
 	if !e.hasRefused() {
 		return
 	}
-	if m.sender.IsTool() && r.Generation < 0 { // the history has it as a reset
+	if m.sender.IsTool() && r.Generation < 0 { // the history also records such a commit as a reset
 		m.noteReset(e, recs, out)
 		return
 	}
@@ -359,7 +360,7 @@ func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done 
 	}
 	lastPlain := r.LastCommit
 	if g := m.hard.Group(e.id); g != nil {
-		g.EachOffset(func(_ string, _ int32, o state.Offset) { // an auto-commit also covers the partitions that were only polled
+		g.EachOffset(func(_ string, _ int32, o state.Offset) { // check all partitions: an auto-commit covers even those that were only polled
 			if m.mayBePlain(e, o) && o.Committed.After(lastPlain) {
 				lastPlain = o.Committed
 			}
@@ -398,7 +399,7 @@ func (m *Machine) endRefused(e *entry, r EndRefusals, out *output) (isEnded bool
 func refuseEndRefused(EndRefusals, int16) bool { return false }
 
 func (m *Machine) expireRefused(e *entry, _ membercheck.Expire, out *output) Done {
-	if !e.hasRefused() || e.exists() && m.heldBy(e) != nil { // a hold lasts as long as its offsets
+	if !e.hasRefused() || e.exists() && m.heldBy(e) != nil { // the record does not expire while the group exists and is held
 		return Done{}
 	}
 	end := time.UnixMilli(e.readRefused().At).Add(m.cfg.Retention)

@@ -19,7 +19,7 @@ type members interface {
 	// Close stops the timers, and replies to parked requests.
 	Close()
 
-	// Both kinds of groups can have classic members.
+	// These four methods handle requests of the classic protocol, because both kinds of groups can have classic members.
 	Join(machine.Token, Join, *output)
 	Sync(machine.Token, Sync, *output)
 	Heartbeat(Heartbeat) *kmsg.HeartbeatResponse
@@ -111,7 +111,7 @@ func (m *Machine) countMembers(e *entry) {
 	e.memberBytes = bytes
 }
 
-// create creates a classic group in memory, for its first member or offset.
+// create makes a group exist in memory when it gets its first offset. It becomes a classic group without members.
 func (m *Machine) create(e *entry) {
 	if e.members == nil && e.isSupported() {
 		e.members = m.noMembers
@@ -148,8 +148,8 @@ func (m *Machine) writeTombstones(e *entry, out *output) {
 	}
 }
 
-// isSubscribed reports whether any member subscribes to the topic. If the subscriptions are unknown, it is true only for a group
-// with the protocol type "consumer". The group keeps its offsets for such a topic.
+// isSubscribed reports whether any member subscribes to the topic. If the subscriptions are unknown, it assumes that a group with
+// the protocol type "consumer" subscribes to every topic. The group keeps its offsets of subscribed topics.
 func isSubscribed(g members, topic string) bool {
 	is, known := g.Subscribes(topic)
 	return is || !known && g.ProtocolType() == kind.ConsumerProtocol

@@ -22,16 +22,16 @@ type Drain struct{ Group string }
 type Drained struct {
 	Observed
 	Offsets      int
-	Transactions int // that have pending offsets in the group
+	Transactions int // the number of transactions that have pending offsets in the group
 
-	Needs *kind.Needs // what the members need at the broker; nil during the give-back, or if there are none
+	Needs *kind.Needs // the settings that the members need at the broker; nil while draining, or without members
 }
 
 // Entity implements Request.
 func (r Drain) Entity() (string, bool) { return r.Group, true }
 
-// cooperative is the assignor whose members accept an empty assignment that kcoord has built in place of the group's leader.
-// Members of Streams and Connect do not accept one, because they expect their own data in the assignment.
+// cooperative names the only assignor for which kcoord sends an empty assignment in place of the group's leader. Members of
+// Streams and Connect would not accept such an assignment, because they expect their own data in it.
 const cooperative = "cooperative-sticky"
 
 // isDraining reports whether the group is moving back to the broker, and the move is in the phase that removes the members.
@@ -80,7 +80,7 @@ func (o *operation) drains(req Request) bool {
 
 func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
 	resp := e.members.Heartbeat(r)
-	if resp.ErrorCode == none && !m.isBlocked() { // a blocked disk would refuse the join
+	if resp.ErrorCode == none && !m.isBlocked() { // while the disk is full, do not ask for a rejoin, which would be refused
 		resp.ErrorCode = rebalanceInProgress
 	}
 	return resp
@@ -116,7 +116,7 @@ func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupRespon
 // the member back, and the group's move to the broker would wait until the member's session ends.
 func (m *Machine) writeWithout(e *entry, r Join, out *output) {
 	g := m.hard.Group(e.id)
-	if e.classic() == nil || e.classic().MemberCount() == 1 || g == nil || g.Classic() == nil { // the last member writes a generation anyway
+	if e.classic() == nil || e.classic().MemberCount() == 1 || g == nil || g.Classic() == nil { // the last member's leave writes a record anyway
 		return
 	}
 	rest := *g.Classic()
@@ -152,7 +152,7 @@ func (m *Machine) drainSync(e *entry, r Sync, _ *output) *kmsg.SyncGroupResponse
 func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *ConsumerReply {
 	r := consumer.Heartbeat{ConsumerGroupHeartbeatRequest: req.ConsumerGroupHeartbeatRequest, Settings: req.Settings, Reply: req.Reply}
 	if e.consumer() == nil || r.Check(&m.cfg.Consumer) != nil {
-		return m.consumerHeartbeat(e, req, out) // which fails
+		return m.consumerHeartbeat(e, req, out) // returns the usual error for this request
 	}
 	r.IsReadOnly = m.isBlocked()
 	reply, failure := e.consumer().Drain(r)

@@ -17,7 +17,7 @@ func (m *Machine) deleteOffsets(e *entry, r DeleteOffsets, out *output) OffsetsD
 	case hard == nil && g == nil:
 		return deleteOffsetsError(groupIDNotFound)
 	case g != nil && !g.Empty() && g.ProtocolType() != kind.ConsumerProtocol:
-		return deleteOffsetsError(nonEmptyGroup) // the topics of its members are not known
+		return deleteOffsetsError(nonEmptyGroup) // kcoord cannot tell which topics the members read
 	}
 	resp := OffsetsDeleted{OffsetDeleteResponse: kmsg.NewPtrOffsetDeleteResponse()}
 	for _, t := range r.Topics {

@@ -150,15 +150,15 @@ func (r Copy) Entity() (string, bool) { return r.Group, true }
 
 // Copied is the response to Copy.
 type Copied struct {
-	Offsets   []OffsetChange // sorted; New is the offset
-	Record    []byte         // nil: none
-	Committed time.Time      // of the latest offset
+	Offsets   []OffsetChange // sorted; the field New holds the committed offset
+	Record    []byte         // the requested private record; nil if there is none
+	Committed time.Time      // commit time of the latest offset
 	// HeldBy is set if kcoord withholds the group's offsets from consumers because it has refused some of the group's commits. It
 	// describes these refusals.
 	HeldBy *membercheck.Record
 
 	Exists        bool // the group has members, offsets or other records of Kafka's
-	IsNew         bool // the broker did not have the name when the group was created; soft state
+	IsNew         bool // the broker had no such group when kcoord created it; lost in a restart
 	IsMoving      bool
 	IsConsumer    bool // it is a consumer group of KIP-848
 	IsQuarantined bool
@@ -174,7 +174,7 @@ type change uint8
 const (
 	unchanged change = iota
 	advanced
-	wentBack // an offset was reset or deleted, so an older copy would skip records
+	wentBack // an offset was reset or deleted, so an outdated copy at the broker would skip records
 )
 
 // ReportChanges sets a function that the machine calls when a group's committed offsets or its type change. Between two Copy

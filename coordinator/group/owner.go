@@ -146,7 +146,7 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	wasIdle := e.idle()
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
 	if label == membercheck.Label && m.checked.NoteRecord(id, e.decodeRefused(rec.Value)) {
-		m.report(e, m.hard.Group(id), wentBack) // the mirror copies the way back of a held group
+		m.report(e, m.hard.Group(id), wentBack) // while a group is held, the mirror copies its offsets from before the refusal
 	} else if label == ownership.Guard && e.own.Record(membercheck.Label) == nil {
 		m.checked.NoteRecord(id, e.decodeRefused(e.guardedRefusals()))
 	}

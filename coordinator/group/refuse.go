@@ -30,7 +30,7 @@ func (m *Machine) Limit(req Request) int {
 	case Delete, DeleteOffsets:
 		return maxDeletion
 	case SetOffsets:
-		return math.MaxInt // maySetOffsets applies the limit, because a dry run has no records
+		return math.MaxInt // maySetOffsets checks the size instead, so that a dry run is checked too
 	case machine.Rewrite, Marker, Check, ownership.Request, history.Put, setaside.Remove, setaside.PutBack, setaside.Expire:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}
@@ -50,7 +50,7 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 		for i := range out.Replies {
 			out.Replies[i].Resp = refuseSync(r, unknownServerError)
 		}
-		out.Effects = out.Effects[:0] // the rebalance has not ended
+		out.Effects = out.Effects[:0] // drop the report of the rebalance, which has not ended after all
 		e.classic().LoseAssignments(&m.step)
 	case Join: // a static member has returned with too much metadata
 		m.restore(e)
@@ -70,7 +70,7 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 	m.end(e, out)
 }
 
-// restore replaces the members by those of the latest written generation, as after a restart.
+// restore discards the members in memory, and loads them again from the group's records, as after a restart.
 func (m *Machine) restore(e *entry) {
 	m.close(e)
 	m.revive(e)

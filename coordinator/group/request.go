@@ -55,8 +55,8 @@ type CommitBy struct {
 type Fetch struct {
 	*kmsg.OffsetFetchRequestGroup
 	RequireStable bool         // partitions with pending offsets get UNSTABLE_OFFSET_COMMIT (v7, KIP-447)
-	Memory        *FetchMemory // memory for the response; nil: allocate it, and do not take the sender for a consumer
-	ByID          bool         // the topic ids come from the client (v10), not from kcoord's view
+	Memory        *FetchMemory // memory for the response; if nil, it is allocated, and even a held group is answered
+	ByID          bool         // the client has sent the topic ids (v10); otherwise kcoord has looked them up
 }
 
 // DeleteOffsets is an OffsetDelete request. The response is an OffsetsDeleted.
@@ -99,8 +99,8 @@ type FindTopics struct{ Topics map[string][16]byte }
 // TopicsFound is the response to FindTopics: two sorted lists of group ids. Groups that are in neither list have no offsets of
 // the topics.
 type TopicsFound struct {
-	Candidates []string // have committed offsets of the topics, or pending offsets of any topic
-	OnDisk     []string // are not in memory and have no pending offsets, so their durable records decide
+	Candidates []string // groups with committed offsets of the topics, or with pending offsets of any topic
+	OnDisk     []string // groups not in memory and without pending offsets; the caller must check their records
 }
 
 // IDs asks for the ids of all groups of the shard. The response is a sorted []string.

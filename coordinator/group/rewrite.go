@@ -15,7 +15,7 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 	if g == nil {
 		return done
 	}
-	deleted := 0 // records of the kind KindOther
+	deleted := 0 // the number of deleted records of the kind KindOther
 	for _, replacement := range r.Records {
 		rec := state.Exactly(replacement.Key, replacement.Value)
 		if g.At(&rec) != replacement.At || g.AwaitsTransaction(&rec) {
@@ -31,7 +31,7 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 		done.Count(rec.Tombstone)
 		if rec.Kind == state.KindOther && rec.Tombstone {
 			deleted++
-			if rec.Type() == groupmeta.TypeConsumerGroupMetadata { // the first record to go, even if the group takes several steps
+			if rec.Type() == groupmeta.TypeConsumerGroupMetadata { // a downgrade deletes this record in its first step
 				m.rememberDowngrade(e, out)
 			}
 		}

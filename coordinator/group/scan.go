@@ -26,7 +26,7 @@ type Scanned struct {
 	ID           string
 	Offsets      []entity.Offset  // the committed ones; those of a topic are adjacent
 	Pending      []entity.Pending // the offsets of open transactions
-	Committed    time.Time        // of the latest commit; zero if the group is not in memory
+	Committed    time.Time        // time of the latest commit; zero if the group is not in memory
 	Emptied      time.Time        // when the last member left; zero if the group has members, has never had any, or is not in memory
 	Members      *Observed        // nil if there are none
 	IsUnreadable bool
@@ -42,7 +42,7 @@ type ScanBatch struct {
 // Scan copies the first groups in ids into a batch, and returns the remaining ids. It copies only a few, so that requests do not
 // wait long. It does not count as a use of the groups.
 func (m *Machine) Scan(ids []string, b *ScanBatch) (rest []string) {
-	const mostWork, groupWork, memberWork = 4096, 10, 50 // the unit is the time for one offset
+	const mostWork, groupWork, memberWork = 4096, 10, 50 // costs, as multiples of the time to copy one offset
 	b.Groups, b.Evicted, b.offsets = b.Groups[:0], b.Evicted[:0], b.offsets[:0]
 	for work := 0; len(ids) > 0 && work+len(b.offsets) < mostWork; ids, work = ids[1:], work+groupWork {
 		e := m.dir.Find(ids[0])

@@ -13,7 +13,7 @@ import (
 // setAsideTopics returns the topics whose offsets the group has set aside.
 func (e *entry) setAsideTopics() (topics []setaside.Topic) {
 	if !e.own.HasRecordWith(setaside.LabelPrefix) {
-		return nil // Labels allocates
+		return nil // avoids the allocation in Labels
 	}
 	for _, label := range e.own.Labels() {
 		if t, ok := setaside.ParseLabel(label); ok {
@@ -47,8 +47,8 @@ func (m *Machine) setAside(e *entry, t setaside.Topic, partitions []int32, out *
 	e.writeSetAside(t, rec.Encode(), out)
 }
 
-// isHidden reports whether a topic seems deleted, and the group has set its offsets aside. A transaction can keep some of the
-// topic's offsets in the group meanwhile. Clients must not see those offsets.
+// isHidden reports whether a topic seems deleted, and the group has set its offsets aside. Some of the topic's offsets can still
+// be in the group, because their partitions have pending offsets of a transaction. Clients must not see those offsets.
 func (m *Machine) isHidden(e *entry, topic string) bool {
 	if !e.own.HasRecordWith(setaside.LabelPrefix) {
 		return false
@@ -101,7 +101,7 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 		if kept.Expires != 0 {
 			o.Expires = time.UnixMilli(kept.Expires).UTC()
 		} else {
-			o.TopicID = t.ID // records with an expiry time cannot store it
+			o.TopicID = t.ID // only here, because a record with an expiry time cannot store a topic id
 		}
 		recs = append(recs, state.Record{Kind: state.KindOffset, Group: e.id, Topic: t.Name, Partition: partition, Offset: o})
 	}
@@ -113,8 +113,8 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setaside.Result {
 	for _, t := range e.setAsideTopics() {
 		rec := e.readSetAside(t)
-		// The last member may have stayed until just before the first expiry check after rec.Since. So add the interval between
-		// two checks.
+		// The retention time starts when the last member leaves. That may have been as late as the first expiry check after
+		// rec.Since, so add the interval between two checks.
 		expires := time.UnixMilli(rec.Since).Add(setaside.ExpiryInterval).Add(m.cfg.Retention).UnixMilli()
 		for _, o := range rec.Offsets {
 			expires = max(expires, o.Expires)

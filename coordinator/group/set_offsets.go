@@ -35,7 +35,7 @@ type OffsetChange struct {
 	Expected  int64 // the offset that the partition must have now; -1: none
 	New       int64 // -1: delete the offset
 
-	TopicID     [16]byte // of the topic to which the new offset belongs; zero: unknown
+	TopicID     [16]byte // id of the topic to which the new offset belongs; zero: unknown
 	LeaderEpoch int32    // -1: none
 	Metadata    string
 }
@@ -52,7 +52,7 @@ type OffsetsSet struct {
 	// Differing lists the changes for which the partition's current offset is not the expected one. In this list, the field
 	// Expected holds the current offset. A dry run fills the list even if Code is NON_EMPTY_GROUP.
 	Differing []OffsetChange
-	At        time.Time // of the step; zero after a dry run or a refusal
+	At        time.Time // when the offsets were set; zero after a dry run or a refusal
 }
 
 // Entity implements Request.
@@ -100,7 +100,7 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 		return offsetMetadataTooLarge
 	case r.size() > maxDeletion:
 		return kerr.InvalidCommitOffsetSize.Code
-	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // last, because a dry run may ignore it
+	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // checked last: a dry run may ignore it
 		return nonEmptyGroup
 	}
 	return none
@@ -112,7 +112,7 @@ func (m *Machine) hasLongText(c OffsetChange) bool {
 
 // size returns the bytes of the request's records. It leaves out the few bytes by which their formats differ.
 func (r SetOffsets) size() (bytes int) {
-	const tombstone, value = 17, 24 // without their strings
+	const tombstone, value = 17, 24 // bytes of a tombstone and extra bytes of a value, without strings
 	for _, c := range r.Changes {
 		bytes += tombstone + len(r.Group) + len(c.Topic)
 		if c.New >= 0 {

@@ -24,7 +24,7 @@ type TxnCommit struct {
 	// Connection is the number of the client's connection, or 0.
 	Connection uint64
 
-	atBroker map[entity.TopicPartition]int64 // see GuardedCommit
+	atBroker map[entity.TopicPartition]int64 // the group's offsets at the broker; set only for a GuardedCommit
 }
 
 // TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND. For versions before 6, api/kafka
@@ -39,7 +39,7 @@ type TxnCommitted struct {
 type LegacyCommit uint8
 
 const (
-	LegacyNot     LegacyCommit = iota // the commit is from a member, has no offsets, or is refused as in Kafka or as a former member's
+	LegacyNot     LegacyCommit = iota // no policy applies: the commit is from a current or former member, is empty, or fails Kafka's checks
 	LegacyAllowed                     // allowed without a warning, as in Kafka
 	LegacyWarned                      // allowed, with a warning in the log
 	LegacyDenied
@@ -90,7 +90,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	}
 	code, legacy := m.mayTxnCommit(e, r)
 	resp.Legacy = legacy
-	defer m.noteTxnCommit(e, r, code, legacy, out) // a private record before the offsets would count against their limit
+	defer m.noteTxnCommit(e, r, code, legacy, out) // deferred, so that its record does not count against maxOffsets
 	if code == none && r.ProducerID < 0 {
 		return resp
 	}
@@ -137,7 +137,7 @@ var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
-			code = unknownMemberID // the give-back was undone, or a take has followed it; clients survive this code
+			code = unknownMemberID // a give-back removed this member, not a duplicate instance; clients survive this code
 		}
 		return code, LegacyNot
 	}

@@ -13,7 +13,7 @@ import (
 type Group struct {
 	id              string
 	state, previous groupState
-	since           time.Time // start of the state; zero if not known
+	since           time.Time // when the group entered its current state; zero if not known
 	changes         uint64    // the result of the method Changes
 	protocolType    string    // "" if the group never had members
 	generation      int32
@@ -32,8 +32,8 @@ type Group struct {
 	isFromRecord bool
 
 	bytes         int // memory of the members, including pending ones
-	writtenBytes  int // memory of the members of the written generation
-	assignedBytes int // size of the assignments in the written generation
+	writtenBytes  int // memory of the members in the group's latest record
+	assignedBytes int // size of the assignments in the group's latest record
 
 	topics      map[string]struct{} // topics to which members subscribe
 	topicsKnown bool
@@ -56,8 +56,8 @@ func New(id string, since time.Time) *Group {
 	return g
 }
 
-// Load returns a group in its latest written generation. Its members get new sessions. written is nil if the group only
-// has offsets.
+// Load returns a group in the generation that its latest record stores. Its members get new sessions. The argument written is
+// that record, or nil if the group only has offsets.
 func Load(s *Step, id string, written *state.Classic) *Group {
 	if written == nil {
 		return New(id, time.Time{})
@@ -81,7 +81,7 @@ func Load(s *Step, id string, written *state.Classic) *Group {
 	switch {
 	case len(g.sorted) > s.Config.MaxSize: // group.max.size was lowered
 		g.rebalance(s, MaxSizeLowered, nil, nil)
-	case len(g.sorted) > 0 && written.Leader == nil: // see Adopt
+	case len(g.sorted) > 0 && written.Leader == nil: // a record without a leader asks for a rebalance; see Adopt
 		g.rebalance(s, kind.ProtocolChanged, nil, nil)
 	}
 	return g

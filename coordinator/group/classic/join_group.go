@@ -98,7 +98,7 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 		}
 		if !g.mayJoin(s, ps, r) {
 			s.Out.Reply(tok, JoinError(coordinatorNotAvailable, r.MemberID))
-			g.endSession(s, g.pending[r.MemberID]) // the other members must not wait for it
+			g.endSession(s, g.pending[r.MemberID]) // remove the pending member, so that the others do not wait for it
 			return
 		}
 		g.removePending(s, r.MemberID)
@@ -112,7 +112,7 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 	case !writable(s, r):
 		s.Out.Reply(tok, JoinError(unknownServerError, ""))
 	case g.state == completingRebalance && sameProtocols(mb.protocols, ps):
-		s.Out.Reply(tok, g.joined(mb)) // the member did not get the first reply
+		s.Out.Reply(tok, g.joined(mb)) // the member repeats its request, because it has missed the reply
 	case g.state == stable && g.leader != mb && sameProtocols(mb.protocols, ps):
 		// The member's protocols have not changed, so no rebalance is needed. Only the leader's join still causes a rebalance,
 		// because the leader may know of changes that its metadata does not show.
@@ -163,7 +163,7 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 	switch {
 	case g.state == completingRebalance: // the leader may already have sent an assignment for the old id
 		g.rebalance(s, StaticMemberReturned, mb, r.Reason)
-	case g.state == stable && g.topicsDiffer(old, mb): // Kafka keeps the old assignment (KAFKA-12759)
+	case g.state == stable && g.topicsDiffer(old, mb): // Kafka does not rebalance here (KAFKA-12759)
 		g.rebalance(s, MetadataChanged, mb, r.Reason)
 	case g.state == stable && g.protocol != nil && mb.offers(*g.protocol) && g.vote() == *g.protocol:
 		g.learnTopics()
@@ -172,7 +172,7 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 		resp := g.joined(mb)
 		if r.SkipsAssignment {
 			resp.SkipAssignment = wasLeader
-		} else { // the old leader id keeps the client from sending an assignment (KIP-814)
+		} else { // name the old leader id, so that the client does not send an assignment (KIP-814)
 			resp.LeaderID, resp.Members = oldLeader, nil
 		}
 		g.replyToJoin(s, mb, resp)

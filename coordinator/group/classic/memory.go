@@ -7,22 +7,23 @@ import (
 )
 
 const (
-	// The memory of a member and of a protocol, without their strings and bytes.
+	// These are the bytes of memory that a member and a protocol take, not counting their strings and byte slices.
 	memberBytes   = 512
 	protocolBytes = 128
-	// restoredGrowth is the factor by which the protocols of a loaded member may grow regardless of Config.MaxMemberBytes. The
-	// group's record stores only one of the member's protocols, and its next JoinGroup brings all.
+	// restoredGrowth is the factor by which the protocols of a loaded member may grow, even beyond Config.MaxMemberBytes. They
+	// must be able to grow, because the group's record stores only one protocol for each member, while the member's next
+	// JoinGroup contains all of them.
 	restoredGrowth = 8
-	// usualClientID is the length of the longest client id with which a static member may restart regardless of
-	// Config.MaxMemberBytes.
+	// usualClientID is the length of the longest usual client id. If a static member restarts with a client id of at most this
+	// length, the new id cannot cause a refusal under Config.MaxMemberBytes.
 	usualClientID = 256
 )
 
 // Refusal reports a JoinGroup or SyncGroup that would have exceeded Config.MaxMemberBytes.
 type Refusal = kind.Refusal
 
-// MemberBytes returns how many bytes the group counts against Config.MaxMemberBytes. The latest written generation stays in
-// memory until the next one is written, so the result is at least its size.
+// MemberBytes returns how many bytes the group counts against Config.MaxMemberBytes. The result is at least the size of the
+// members in the group's latest record, because that record stays in memory until the next one is written.
 func (g *Group) MemberBytes() int { return max(g.bytes, g.writtenBytes) }
 
 // size returns the memory of a member without its assignment.
@@ -66,8 +67,8 @@ func (g *Group) mayJoin(s *Step, ps []protocol, r Join) bool {
 	return growth <= 0 || g.mayGrow(s, growth, 1, r.Client)
 }
 
-// mayAssign reports whether the node has memory for the leader's assignments. They always fit if they are no larger than those of
-// the latest written generation, so that a group survives a rebalance.
+// mayAssign reports whether the node has memory for the leader's assignments. They always fit if they are no larger than the
+// assignments in the group's latest record. So an existing group can finish a rebalance even when memory is short.
 func (g *Group) mayAssign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignment) bool {
 	size := 0
 	for _, a := range assignments {
@@ -76,7 +77,8 @@ func (g *Group) mayAssign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssig
 	return size <= g.assignedBytes || g.mayGrow(s, size, len(g.sorted), Client{ID: g.leader.clientID, Host: g.leader.clientHost})
 }
 
-// noteWritten records the size of a generation that is written or loaded.
+// noteWritten remembers the size of the members and of their assignments. It is called when the group's record is written or
+// loaded.
 func (g *Group) noteWritten() {
 	g.writtenBytes, g.assignedBytes = 0, 0
 	for _, mb := range g.sorted {
@@ -85,7 +87,8 @@ func (g *Group) noteWritten() {
 	}
 }
 
-// mayGrow reports whether some members may grow by n bytes together. If not, it adds a Refusal to the step.
+// mayGrow reports whether the node has memory for n more bytes, which the given number of members need in total. If not, it adds
+// a Refusal to the step.
 func (g *Group) mayGrow(s *Step, n, members int, c Client) bool {
 	r := Refusal{Group: g.id, Client: kind.Client(c), Bytes: g.bytes + n - g.MemberBytes()}
 	if s.Config.MaxMemberBytes == 0 || r.Bytes <= 0 {

@@ -20,8 +20,8 @@ func (g *Group) Roster() kind.Roster {
 func (g *Group) RejoinParked(s *Step) { g.replyToParked(s, rebalanceInProgress) }
 
 // Adopt creates a classic group from the members of a group of another kind, writes its record, and returns it. The members must
-// have a protocol in common. The group rebalances so that its leader learns that it leads, because only the leader reacts to new
-// partitions (KAFKA-21860).
+// have a protocol in common. Adopt starts a rebalance, so that one member learns that it is the leader. That is necessary because
+// only the leader reacts to new partitions (KAFKA-21860).
 func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g := New(id, s.Now)
 	g.state, g.protocolType, g.generation, g.turnover = stable, kind.ConsumerProtocol, r.Generation, r.Turnover
@@ -38,7 +38,7 @@ func Adopt(s *Step, id string, r kind.Roster) *Group {
 	g.protocol = &chosen
 	g.learnTopics()
 	rec := g.record()
-	rec.Classic.Leader = nil // so Load starts the rebalance again after a crash
+	rec.Classic.Leader = nil // without a leader, Load starts the rebalance again after a crash
 	g.rebalance(s, kind.ProtocolChanged, nil, nil)
 	s.Out.Record(rec)
 	s.CheckExpiry = true

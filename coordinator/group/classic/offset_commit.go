@@ -11,7 +11,7 @@ func (g *Group) MayCommit(memberID string, instance *string, generation int32, t
 	case generation < 0 && g.state == empty:
 		return none // the commit is from an operator, or from a consumer that chooses its partitions itself
 	case !hasMember && transactional:
-		return none // the commit is from an old client; the state machine then asks the legacy policy
+		return none // the commit is from an old client; the state machine applies its LegacyPolicy
 	case !hasMember:
 		return unknownMemberID
 	}

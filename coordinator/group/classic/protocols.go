@@ -62,8 +62,9 @@ func (g *Group) supports(protocolType string, ps []protocol) bool {
 	return protocolType == g.protocolType && slices.ContainsFunc(ps, func(p protocol) bool { return g.support[p.name] == len(g.sorted) })
 }
 
-// removeIncompatible refuses the members that share no protocol with the others. It keeps existing members rather than new ones.
-// Within each of these sets, it prefers members that support the protocol of the loaded generation.
+// removeIncompatible refuses and removes the members that share no protocol with the others. If it must choose, it keeps existing
+// members rather than new ones. Among existing members, and among new ones, it prefers those that support the protocol in the
+// group's record.
 func (g *Group) removeIncompatible(s *Step) {
 	support, kept := map[string]int{}, 0
 	keep := func(mb *member) {

@@ -64,7 +64,7 @@ func (g *Group) endInitialDelay(s *Step) {
 	g.setJoinTimer(s, initialDelayEnds, g.initialDelay)
 }
 
-// minRetry is the minimum wait before a join phase in which no member has joined is repeated. The usual wait is the rebalance
+// minRetry is the minimum wait before the group repeats a join phase that no member has joined. The usual wait is the rebalance
 // timeout, but that timeout may be 0.
 const minRetry = time.Second
 
@@ -123,7 +123,7 @@ func (g *Group) startGeneration(s *Step) {
 	g.generation++
 	chosen := g.vote()
 	g.protocol = &chosen
-	g.isFromRecord = slices.ContainsFunc(g.sorted, func(mb *member) bool { return mb.isRestored }) // a static member has not joined
+	g.isFromRecord = slices.ContainsFunc(g.sorted, func(mb *member) bool { return mb.isRestored }) // true if a loaded static member has not rejoined
 	g.learnTopics()
 	g.transitionTo(completingRebalance, s.Now)
 	for _, mb := range g.sorted {

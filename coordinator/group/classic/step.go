@@ -34,7 +34,7 @@ type Step struct {
 	Out    Output
 	// UsedMemberBytes returns the sum of Group.MemberBytes for the whole node, as it was before the step.
 	UsedMemberBytes func() int
-	// SessionGrace is added to the sessions that Load starts.
+	// SessionGrace is extra time by which Load extends each session that it starts.
 	SessionGrace time.Duration
 
 	// The group sets the following fields, and the state machine resets them.

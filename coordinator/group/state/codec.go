@@ -109,7 +109,7 @@ func (c *Codec) Decode(rec storage.Record) Record {
 
 func (c *Codec) decode(key, value []byte, kind storage.TxnKind) Record {
 	group, t, err := groupmeta.GroupOfKey(key)
-	if err != nil { // an orphan
+	if err != nil { // the key names no group
 		return Record{Kind: KindOrphan, Key: clone(key), Value: clone(value), Tombstone: value == nil}
 	}
 	r := Record{Group: string(group), Tombstone: value == nil}

@@ -109,7 +109,7 @@ func (s *Groups) Apply(offset storage.Offset, rec *Record) *Group {
 	return g
 }
 
-// Replaced returns the offset of the current record with the same key as rec, or -1.
+// Replaced returns the log offset of the current record with the same key as rec, or -1.
 func (s *Groups) Replaced(rec *Record) storage.Offset {
 	g := s.recent
 	if g == nil || g.id != rec.Group {
@@ -208,7 +208,7 @@ func (g *Group) exists() bool {
 // ID returns the group's id.
 func (g *Group) ID() string { return g.id }
 
-// Classic returns the latest written generation, or nil. It must not be changed.
+// Classic returns the classic group as its latest record stores it, or nil. The result must not be changed.
 func (g *Group) Classic() *Classic { return g.classic }
 
 // EachPartition calls visit for each partition with a committed or pending offset, sorted by topic and partition.

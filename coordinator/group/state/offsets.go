@@ -18,7 +18,7 @@ import (
 // no fields that are usually the same for all partitions.
 type topic struct {
 	name  string
-	id    [16]byte // of the first offset
+	id    [16]byte // topic id of the first offset that was stored
 	parts []compactOffset
 	// details has an element for each element of parts. It is nil until an offset has metadata, an expiry time, or a topic id
 	// that differs from the field id.

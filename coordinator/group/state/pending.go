@@ -171,7 +171,7 @@ func (s *Groups) Outcome(producerID int64, isWanted func(*Group, Record) bool) (
 	return all
 }
 
-// currentAt returns the offset of the current record with a key, or -1.
+// currentAt returns the log offset of the current record with a key, or -1.
 func (g *Group) currentAt(key recordKey) storage.Offset {
 	if rec, unreadable := g.problems[key]; unreadable {
 		return rec.Offset.At

@@ -74,19 +74,20 @@ type Offset struct {
 	Habit history.Habit
 }
 
-// Classic is a written generation of a classic group (GroupMetadataValue). It is immutable once it is part of a Record.
+// Classic is one generation of a classic group, as the group's record stores it (GroupMetadataValue). It is immutable once it is
+// part of a Record.
 type Classic struct {
 	ProtocolType string
 	Generation   int32
 	Protocol     *string // nil if the generation has none
-	Leader       *string // nil if there are no members
+	Leader       *string // nil if there are no members, or if the group must rebalance when it is loaded
 	// Since is the time at which the group entered its current state. It is zero if that is not known, as in records before
 	// version 2.
 	Since   time.Time
 	Members []Member
 }
 
-// Member is a member in a written generation.
+// Member is a member of a classic group, as the group's record stores it.
 type Member struct {
 	ID               string
 	InstanceID       *string

@@ -2,7 +2,7 @@ package state
 
 import "github.com/kcoord/kcoord/storage"
 
-// At returns the offset of the current record with the same key as r, or -1.
+// At returns the log offset of the current record with the same key as r, or -1.
 func (g *Group) At(r *Record) storage.Offset { return g.currentAt(r.recordKey()) }
 
 // AwaitsTransaction reports whether an open transaction has a pending record that would replace r: one with the same key or, if r

@@ -9,9 +9,9 @@ import (
 
 // Each constant is the first version of a record that has the named field.
 const (
-	offsetLeaderEpoch     = 3 // version of OffsetCommitValue, like the next one
+	offsetLeaderEpoch     = 3 // the offset constants are versions of OffsetCommitValue
 	offsetTopicID         = 4
-	groupRebalanceTimeout = 1 // version of GroupMetadataValue, like the next ones
+	groupRebalanceTimeout = 1 // the group constants are versions of GroupMetadataValue
 	groupSince            = 2
 	groupInstanceID       = 3
 )

@@ -10,7 +10,7 @@ type Assignment = map[TopicID][]int32
 type Member struct {
 	ID         string
 	InstanceID string     // empty for a dynamic member
-	Topics     []TopicID  // the subscription, in any order; members that share one slice cost less
+	Topics     []TopicID  // the subscription, in any order; assignors are faster if members share one slice
 	Target     Assignment // the present target assignment; it may name partitions that no longer exist
 }
 

@@ -11,13 +11,13 @@ const maxPasses = 16
 // balancer completes a plan whose members have different subscriptions. It works on one topic at a time.
 type balancer struct {
 	*plan
-	load []int32 // by member
+	load []int32 // the number of partitions of each member
 	// ranks has a heap for each cohort (members with equal subscriptions), which orders the members by their number of
 	// partitions. An entry is stale once that number has changed. After the balancer has finished a topic, each member has an
 	// up-to-date entry again.
 	ranks []rankHeap
 
-	// The rest describes the current topic.
+	// The following fields describe the current topic.
 	heads   rankHeap // the lowest rank of each subscribed cohort
 	takers  []member // the least loaded subscribers, which take partitions in turn
 	turn    int      // index of the next taker
@@ -65,7 +65,7 @@ func (b *balancer) assignFree(t *topic) {
 
 // giver is a member with its partitions of one topic, in ascending order.
 type giver struct {
-	rank       rank // when the visit of the topic began
+	rank       rank // the member's rank before level moved any partition of the topic
 	partitions []int
 }
 

@@ -14,8 +14,8 @@ const nobody member = -1
 // topic is a topic that has partitions and subscribers.
 type topic struct {
 	id          TopicID
-	number      uint32   // in the order of discovery
-	owners      []member // by partition
+	number      uint32   // topics are numbered in the order in which discover finds them
+	owners      []member // the owner of each partition
 	cohorts     []int    // the cohorts that subscribe to it, ascending
 	subscribers int
 }
@@ -23,8 +23,8 @@ type topic struct {
 // plan is an assignment under construction.
 type plan struct {
 	members  []Member
-	cohortOf []int      // by member
-	cohorts  [][]member // each is ascending
+	cohortOf []int      // the cohort of each member
+	cohorts  [][]member // the members with equal subscriptions; each list is ascending
 	topics   []*topic   // sorted by id
 	byID     map[TopicID]*topic
 }

@@ -36,7 +36,7 @@ func (r Result) Entity() (string, bool) { return r.Group, true }
 
 // snapshot is the input of an assignment. It shares no memory that the group changes.
 type snapshot struct {
-	group    *Group // only for comparison
+	group    *Group // only used to check that a Result belongs to this Group
 	epoch    int32
 	began    time.Time
 	assignor string

@@ -83,7 +83,7 @@ func (g *Group) mayJoin(cat *Catalog, r *kmsg.JoinGroupRequest, id string) int16
 	case size > g.s.MaxBatchBytes:
 		return unknownServerError
 	case cat == nil:
-		return coordinatorLoadInProgress // the member names its partitions by topic
+		return coordinatorLoadInProgress // the catalog is needed to look up the member's topic names
 	}
 	return none
 }
@@ -100,7 +100,7 @@ func distinct(protocols []kmsg.JoinGroupRequestProtocol) (out []groupmeta.Classi
 	return out
 }
 
-// classicInfo returns a member's info with the values of a classic client.
+// classicInfo returns a copy of a member's info, updated with the values from a classic client's JoinGroup.
 func classicInfo(in info, sub *kmsg.ConsumerMemberMetadata, client kind.Client, instance *string, rebalanceTimeout int32) info {
 	if instance != nil {
 		in.InstanceID = groupmeta.Some(*instance)
@@ -137,7 +137,7 @@ func (g *Group) ClassicSync(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 		resp.ErrorCode = code
 	case r.ProtocolType != nil && *r.ProtocolType != kind.ConsumerProtocol, r.Protocol != nil && !mb.offers(*r.Protocol):
 		resp.ErrorCode = inconsistentGroupProtocol
-	case r.Protocol != nil && *r.Protocol != protocolsOf(&mb.info)[0].Name: // the classic group chose it before the upgrade
+	case r.Protocol != nil && *r.Protocol != protocolsOf(&mb.info)[0].Name: // the classic group chose this protocol before the upgrade
 		resp.ErrorCode = g.askToJoin(mb)
 	case mb.epoch < g.target.AssignmentEpoch && mb.state != unrevoked:
 		resp.ErrorCode = g.askToJoin(mb)
@@ -165,7 +165,7 @@ func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatRespon
 		return resp
 	}
 	g.renewSession(mb)
-	if g.classics == len(g.members) { // no other request would bring the group up to date
+	if g.classics == len(g.members) { // with only classic members, no ConsumerGroupHeartbeat updates the group
 		cat := g.catalog()
 		if g.isDowngradePending && g.mayDowngrade(cat) {
 			g.downgrade(cat, g.meta.Epoch)

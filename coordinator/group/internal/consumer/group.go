@@ -36,20 +36,21 @@ type Group struct {
 
 	// These fields mirror the group's records.
 	meta        groupmeta.ConsumerGroupMetadataValue
-	metaWritten time.Time // the timestamp of that record; zero if not known
+	metaWritten time.Time // the timestamp of the record in meta; zero if not known
 	target      groupmeta.ConsumerGroupTargetAssignmentMetadataValue
 	members     map[string]*member
 	resolved    map[string][]string // sorted topics by regular expression
 
 	indexes
 
-	settings *Settings // from the latest heartbeat; nil: the node's
+	settings *Settings // from the latest heartbeat; nil if the node's settings apply
 	scan     topicScan
 	lag      catalogLag
 	regexes  regexRefresh
 	job      *snapshot // the assignment that is being computed; nil if there is none
-	// isIncomplete is set when a classic group is upgraded to this group, if its assignment cannot be kept: the classic group was
-	// rebalancing, or its assignment does not fit the topics. The step that upgrades the group must then raise the group epoch.
+	// isIncomplete is set if an upgrade cannot keep the assignment of the classic group. That happens if the classic group was
+	// rebalancing, or if its assignment does not fit the topics. The step that upgrades the group must then raise the group
+	// epoch.
 	isIncomplete bool
 	// isDowngradePending means that the group must check again whether to become a classic group. The topics may have been
 	// unknown at the last check.

@@ -17,7 +17,7 @@ import (
 type Heartbeat struct {
 	*kmsg.ConsumerGroupHeartbeatRequest
 	kind.Client
-	Settings *Settings // all settings of this group; nil: the node's
+	Settings *Settings // all settings of this group; nil if the node's settings apply
 	Reply    *Reply    // zeroed memory for the response; nil: allocate it
 	// IsReadOnly means that no record can be written. The member then keeps its epoch and its assignment.
 	IsReadOnly bool
@@ -46,7 +46,7 @@ func (r Heartbeat) reply(memberID string, epoch int32) *Reply {
 	return reply
 }
 
-// Check checks the form of a request, in Kafka's order.
+// Check validates the fields of a request, in the same order as Kafka.
 func (r Heartbeat) Check(cfg *Config) *Failure {
 	isBlank := func(s *string) bool {
 		return s != nil && !strings.ContainsFunc(*s, func(r rune) bool { return r > ' ' })
@@ -80,7 +80,7 @@ func (r Heartbeat) Check(cfg *Config) *Failure {
 	return nil
 }
 
-// soon is the short heartbeat interval that members get while their assignment is being computed by a Job, or waits for the
+// soon is a short heartbeat interval. Members get it while a Job computes their assignment, or while the assignment waits for the
 // metadata of topics.
 const soon = 250 * time.Millisecond
 
@@ -146,7 +146,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		interval = min(interval, soon)
 	}
 	reply.HeartbeatIntervalMillis, reply.Resolve = int32(interval.Milliseconds()), g.dueRegexes(cat)
-	// A client sends all fields after an error, because it may have missed a reply.
+	// After an error, a client sends all fields again. It may have missed a reply, so it gets its assignment again.
 	isFull := r.RebalanceTimeoutMillis != -1 && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil) && r.Topics != nil
 	if isFull || reassigned || mb.isMisled {
 		mb.isMisled = false
@@ -183,7 +183,7 @@ func (g *Group) sender(r Heartbeat, id string) (*member, *Failure) {
 	case r.MemberEpoch > mb.epoch:
 		return nil, fail(fencedMemberEpoch, fenced, "greater", r.MemberEpoch, mb.epoch)
 	case r.MemberEpoch == mb.previous && claims(r.Topics).areWithin(mb.assigned):
-		return mb, nil // it has missed the reply with its new epoch
+		return mb, nil // the member has missed the reply with its new epoch
 	}
 	return nil, fail(fencedMemberEpoch, fenced, "smaller", r.MemberEpoch, mb.epoch)
 }

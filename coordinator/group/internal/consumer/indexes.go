@@ -3,14 +3,14 @@ package consumer
 // indexes are derived from the members' records, so that a step need not visit all members.
 type indexes struct {
 	statics   map[string]*member // by instance id
-	owners    owners             // of assigned partitions and of those that are being revoked
+	owners    owners             // counts both assigned partitions and those that are being revoked
 	topics    map[string]int     // how many members and resolved regular expressions name a topic
-	patterns  map[string]int     // members by regular expression
-	assignors map[string]int     // members by preferred assignor
-	protocols map[string]int     // classic members by supported protocol
-	classics  int                // classic members
+	patterns  map[string]int     // the number of members for each regular expression
+	assignors map[string]int     // the number of members that prefer each assignor
+	protocols map[string]int     // the number of classic members that support each protocol
+	classics  int                // the number of classic members
 	settled   int                // members that have reached the target assignment
-	names     int                // sum of the topics that the members name
+	names     int                // total length of the members' lists of subscribed topics
 	bytes     int                // memory of the members
 }
 
@@ -23,7 +23,7 @@ func newIndexes() indexes {
 
 // These sizes include records and indexes, but not the content of strings. A test compares them with the heap.
 const (
-	groupBytes     = 2048 // if it has members
+	groupBytes     = 2048 // counted only if the group has members
 	memberBytes    = 1536
 	nameBytes      = 64
 	targetBytes    = 128 // for each topic in a member's target

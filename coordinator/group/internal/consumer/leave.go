@@ -34,7 +34,7 @@ func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
 		g.downgrade(cat, g.meta.Epoch)
 		return
 	}
-	if cause == revocationTimeout || cause == joinTimeout { // operators must learn who held up the rebalance
+	if cause == revocationTimeout || cause == joinTimeout { // start a new report, so that operators learn who held up the rebalance
 		g.endRebalance(true)
 	}
 	g.raiseEpoch(cat, cause, members[0])
@@ -62,8 +62,8 @@ func (g *Group) effective() *Settings {
 	return &g.s.Config.Settings
 }
 
-// useSettings stores the settings that came with a heartbeat. A loaded group starts its sessions with the node's
-// timeout, so useSettings also corrects the sessions of members that have been silent since the load.
+// useSettings stores the settings that came with a heartbeat. A newly loaded group does not know its own session timeout, and
+// starts its sessions with the node's. So useSettings also corrects the sessions of members that have been silent since the load.
 func (g *Group) useSettings(settings *Settings) {
 	before := *g.effective()
 	if settings == nil {
@@ -100,7 +100,7 @@ func (g *Group) setDeadline(mb *member, cause kind.Cause) {
 
 // RestartTimers gives all members new sessions, and new deadlines for giving up partitions.
 func (g *Group) RestartTimers() {
-	g.job = nil // its result may have been refused
+	g.job = nil // a running Job's result may have been dropped while consumer groups were off
 	for _, mb := range g.sorted() {
 		g.stopTimers(mb)
 		g.renewSession(mb)

@@ -34,14 +34,14 @@ type member struct {
 	info       info
 	target     assignor.Assignment
 	targetTags groupmeta.UnknownTags
-	hasTarget  bool // the target has a record
+	hasTarget  bool // a record stores the member's target
 	current
 
-	restored      bool      // it has sent no request since the group was loaded
-	isMisled      bool      // Drain has sent it an empty assignment that is in no record
-	revokingSince time.Time // zero unless it has partitions outside its target
+	restored      bool      // the member has sent no request since RestartTimers, as after a load
+	isMisled      bool      // Drain has sent an empty assignment, so the next reply must contain the real one
+	revokingSince time.Time // zero unless the member has partitions outside its target
 	session       timerheap.Timer[Event]
-	deadline      timerheap.Timer[Event] // for giving up partitions; for a classic member, for its next join or sync
+	deadline      timerheap.Timer[Event] // when the member must have given up partitions; if classic, joined or synced
 }
 
 func newMember(id string) *member {
@@ -117,8 +117,8 @@ func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 	return g.s.checkGrowth(kind.Refusal{Group: g.id, Client: kind.Client{ID: next.ClientID, Host: next.ClientHost}, Bytes: growth}, 1)
 }
 
-// checkGrowth checks whether the memory of some members may grow by r.Bytes in total. If not, it emits r as an effect and returns
-// a failure.
+// checkGrowth checks whether the node has memory for r.Bytes more bytes, which the given number of members need in total. If not,
+// it emits r as an effect and returns a failure.
 func (s *Step) checkGrowth(r kind.Refusal, members int) *Failure {
 	r.Used = s.UsedMemberBytes()
 	if kind.Exceeds(r, members, s.MaxMemberBytes) {
@@ -154,7 +154,8 @@ func sameInfo(a, b *info) bool {
 		})
 }
 
-// sameNames compares two lists. It takes constant time if they share their memory, as after a steady heartbeat.
+// sameNames compares two lists. It takes constant time if they share their memory, as after a heartbeat that has not changed the
+// subscription.
 func sameNames(a, b []string) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }

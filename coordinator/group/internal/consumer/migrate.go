@@ -24,7 +24,7 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 		return nil, fail(groupIDNotFound, cannot, id, "the group size exceeds the consumer group maximum size")
 	case cat == nil:
 		return nil, topicsUnknown()
-	case !shareProtocol(r.Members): // the classic group is about to refuse one of them
+	case !shareProtocol(r.Members): // the classic group is about to refuse one of the members
 		return nil, fail(coordinatorLoadInProgress, cannot, id, "its members have not agreed on an assignor yet")
 	}
 	mayAssignData := !r.Settled && (len(r.Written) == 0 || slices.ContainsFunc(r.Written, hasAssignedData))
@@ -137,13 +137,13 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, mayAssignData bool) 
 	return mb, claimed, ""
 }
 
-// needsUserData reports whether a member may depend on the user data in its assignment, which a consumer group cannot provide. A
-// mere copy of the member's own data does not count for the assignors range and roundrobin: a librdkafka leader copies that data
-// into each assignment, whatever the assignor is.
+// needsUserData reports whether a member may depend on the user data in its assignment, which a consumer group cannot provide.
+// With the assignors range and roundrobin, it ignores data that equals the user data in the member's subscription. A librdkafka
+// leader copies that data into each assignment, whatever the assignor is.
 func needsUserData(assignor string, subscribed, assigned []byte) bool {
 	switch assignor {
 	case "cooperative-sticky", "sticky":
-		return false // the data names earlier partitions, and changes with each join
+		return false // the data only lists the member's earlier partitions, and changes with each join
 	case "range", "roundrobin":
 		return len(assigned) > 0 && !bytes.Equal(assigned, subscribed)
 	}

@@ -58,7 +58,7 @@ func (g *Group) Needs() (n kind.Needs) {
 // the current topics.
 func (g *Group) Arrive(records *state.Group) {
 	records.Others(func(r state.Record) {
-		if r.Type() != groupmeta.TypeConsumerGroupPartitionMetadata { // the hash has replaced it
+		if r.Type() != groupmeta.TypeConsumerGroupPartitionMetadata { // the hash of the topics has replaced this record type
 			r.Offset = state.Offset{Committed: g.s.Now}
 			g.s.Out.Record(r)
 		}

@@ -14,7 +14,7 @@ func (g *Group) MayCommit(c kind.Committer) (code int16, unlessOwner bool) {
 	case c.Epoch < 0 && g.Empty():
 		return none, false // the commit is from an operator, or from a consumer that chooses its partitions itself
 	case c.Transactional && c.Epoch == -1 && c.MemberID == "" && c.Instance == nil:
-		return none, false // the commit is from an old client; the state machine then asks the legacy policy
+		return none, false // the commit is from an old client; the state machine applies its LegacyPolicy
 	case mb == nil:
 		return unknownMemberID, false
 	case c.PredatesEpoch && !mb.isClassic():

@@ -3,8 +3,8 @@ package consumer
 // owners counts for each partition how many members own it. A partition has at most one owner, unless a classic assignor gave it
 // to several members. So most partitions need only one bit.
 type owners struct {
-	bits  map[partition]uint64 // for 64 partitions each, by the first of them
-	extra map[partition]int    // the owners after the first one
+	bits  map[partition]uint64 // one bit for each partition; the key is the first of 64 partitions
+	extra map[partition]int    // the number of owners beyond the first
 	total int                  // partitions that have an owner
 }
 

@@ -10,9 +10,9 @@ import (
 type memberState int8
 
 const (
-	settled    memberState = iota // it has the target of its epoch
-	unrevoked                     // it must give up partitions before it gets the next epoch
-	unreleased                    // it waits for partitions that other members still have, or for their offsets
+	settled    memberState = iota // the member has the target assignment of its epoch
+	unrevoked                     // the member must give up partitions before it gets the next epoch
+	unreleased                    // the member waits for partitions that others still have, or for their offsets
 )
 
 // isKnown reports whether s is one of the states that kcoord knows. A later version of Kafka may have written another one.
@@ -23,7 +23,7 @@ type current struct {
 	epoch, previous int32
 	state           memberState
 	assigned        holdings
-	revoking        holdings // the member was told to give them up, and has not confirmed that
+	revoking        holdings // partitions that the member was told to give up, until it confirms that
 	tags            groupmeta.UnknownTags
 }
 
@@ -51,7 +51,7 @@ func (g *Group) reconcile(cat *Catalog, mb *member, owned claims, resubscribed b
 	changed := !slices.Equal(next.assigned, mb.assigned)
 	g.putCurrent(mb, next)
 	switch {
-	case mb.isClassic(): // its deadlines are those of JoinGroup and SyncGroup
+	case mb.isClassic(): // a classic member has deadlines only for JoinGroup and SyncGroup
 	case mb.state == unrevoked:
 		g.setDeadline(mb, revocationTimeout)
 	default:
@@ -102,7 +102,7 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 			next.assigned = append(next.assigned, holding{p, next.epoch})
 		}
 	}
-	next.assigned = slices.Clone(next.assigned.sorted()) // without the spare capacity
+	next.assigned = slices.Clone(next.assigned.sorted()) // the copy has no spare capacity, which saves memory
 	return next
 }
 

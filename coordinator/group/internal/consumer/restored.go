@@ -7,7 +7,7 @@ package consumer
 //
 // These epochs wrap after 12 days. That is safe, because a commit with a higher epoch than the member's is refused too.
 const (
-	firstClockEpoch = 1 << 29 // above the epochs of groups that began at 1
+	firstClockEpoch = 1 << 29 // higher than the epochs of groups that count from 1
 	clockEpochs     = 1 << 30 // leaves 2^29 epochs before an overflow
 	maxAheadOfClock = 1 << 16
 )

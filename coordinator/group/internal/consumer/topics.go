@@ -18,7 +18,7 @@ const maxLag = 10 * time.Second
 
 // catalogLag tracks whether the current catalog of topics is older than the catalog that the group used before it was loaded.
 type catalogLag struct {
-	highest []partition // the highest assigned partition of each topic that the catalog has not shown yet
+	highest []partition // for each topic, the highest assigned partition, while the catalog lacks it
 	since   time.Time   // when the group first saw a catalog
 }
 
@@ -59,9 +59,9 @@ func (g *Group) catalog() *Catalog {
 
 // topicScan summarizes the group's subscribed topics, as one catalog lists them.
 type topicScan struct {
-	version    int64 // of the catalog
+	version    int64 // version of the scanned catalog
 	isDone     bool  // there was a scan
-	isValid    bool  // the group has the same topics as at the scan
+	isValid    bool  // the group's subscribed topics have not changed since the scan
 	hash       int64
 	partitions int
 }
@@ -101,15 +101,15 @@ func (g *Group) noticeTopics(cat *Catalog) {
 type regexRefresh struct {
 	askedAt    time.Time // zero if no answer is outstanding
 	resolvedAt time.Time
-	// attempts is empty after the group is loaded. Each attempt has the version of a catalog, and such versions cannot be
-	// compared across processes.
+	// attempts is not stored, so it is empty after the group is loaded. Storing it would be useless: each attempt contains the
+	// version of a catalog, and such versions cannot be compared across processes.
 	attempts map[string]attempt // by expression
 	oldest   int64              // the lowest version in attempts
 }
 
 // attempt is the latest attempt to resolve a regular expression.
 type attempt struct {
-	version   int64 // of the catalog
+	version   int64 // version of the catalog that was searched
 	isTooSlow bool
 }
 
@@ -144,8 +144,8 @@ func (g *Group) isRecent(at time.Time, d time.Duration) bool {
 	return !g.s.Now.Before(at) && g.s.Now.Before(at.Add(d))
 }
 
-// checkSpeed refuses a regular expression that has never been resolved, because matching it took too long. Otherwise a member
-// that subscribes with it would never get a partition, and would not learn why.
+// checkSpeed refuses a regular expression if matching it has timed out and has never succeeded. Without this error, a member that
+// subscribes with the expression would never get a partition, and would not learn why.
 func (g *Group) checkSpeed(regex string) *Failure {
 	if _, isResolved := g.resolved[regex]; isResolved || !g.regexes.attempts[regex].isTooSlow {
 		return nil

@@ -30,7 +30,7 @@ type Committer struct {
 // Roster lists the classic members of a group that changes its kind.
 type Roster struct {
 	Generation int32
-	Protocol   *string // of the generation; nil if it has none
+	Protocol   *string // protocol of the generation; nil if it has none
 	Members    []Member
 	// Written lists the members as the group's latest record stores them. A rebalance may since have cleared their assignments in
 	// memory.

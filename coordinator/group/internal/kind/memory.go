@@ -8,8 +8,8 @@ const smallGrowth = 32 << 10
 type Refusal struct {
 	Group  string
 	Client Client
-	Bytes  int // that the request would have added
-	Used   int // by all members of the node
+	Bytes  int // memory that the request would have added
+	Used   int // memory that all members on the node use
 }
 
 // Exceeds reports whether the memory of all members would exceed the limit if the given number of members grew by r.Bytes in

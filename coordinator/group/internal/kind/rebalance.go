@@ -51,7 +51,8 @@ type Rebalance struct {
 	Interrupted bool
 	// IsConsumer means that the group is a consumer group (KIP-848).
 	IsConsumer bool
-	// Turnover is only set in the report at the end of the rebalance. It is nil if the members are the same.
+	// Turnover lists the members that have joined or left. It is only set in the report at the end of the rebalance, and is nil
+	// if the members have not changed.
 	Turnover *Turnover
 }
 

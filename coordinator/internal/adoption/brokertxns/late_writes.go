@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// writePoll is short, because a producer waits.
+	// writePoll is how often an EndTxn checks whether the writes in flight have ended. It is short, because the producer is
+	// waiting.
 	writePoll = 5 * time.Millisecond
 	// describeFor is how long an EndTxn waits for the broker's coordinator. It is long, because KafkaJS does not repeat an EndTxn
 	// after an error. Most clients wait 30 s for a response.
@@ -44,7 +45,7 @@ func (w writes) mayArriveAfter(r txn.Pass) bool {
 	return isEnd && (w.inFlight > 0 || w.isLost || w.isUnknown && r.Action == txn.ActAbort)
 }
 
-// EndWrite ends a write that Check has counted.
+// EndWrite reports that a write is no longer in flight. Check must have counted that write.
 func (v *Verifier) EndWrite(r txn.EndWrite) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -68,7 +69,7 @@ func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 
 	}
 	epoch, topics, err := v.describe(ctx, r)
 	switch {
-	case errors.Is(err, cluster.ErrUnsupported): // a broker before Kafka 3.0, which lets late writes in without kcoord too
+	case errors.Is(err, cluster.ErrUnsupported): // a broker before Kafka 3.0, which accepts late writes even without kcoord
 		return 0
 	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
 		v.o.Log.Warn().Str("transactionalId", r.TransactionalID).
@@ -76,7 +77,7 @@ func (v *Verifier) prepareEnd(ctx context.Context, id uint64, r txn.Pass) int16 
 		return 0
 	case err != nil:
 		return kerr.NotCoordinator.Code
-	case epoch != r.Producer.Epoch: // the broker refuses this zombie
+	case epoch != r.Producer.Epoch: // the producer is fenced, so the broker will refuse its EndTxn
 		return 0
 	}
 	return v.noteDoubt(r, txn.ExposedToLateWrites(topics, r.Action == txn.ActCommit))

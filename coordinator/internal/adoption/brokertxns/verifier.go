@@ -40,8 +40,8 @@ type Coordinator func(context.Context, entity.Name, kmsg.Request) (kmsg.Response
 // Options are the parts of the node that a Verifier uses.
 type Options struct {
 	Coordinator       Coordinator
-	OffsetsPartitions func() (int, error)       // of the broker's __consumer_offsets
-	NoteDoubt         func(txn.NoteDoubt) error // waits until the doubt is durable
+	OffsetsPartitions func() (int, error)       // returns the partition count of the broker's __consumer_offsets
+	NoteDoubt         func(txn.NoteDoubt) error // records that partitions may get late records; returns when that is durable
 	Log               zerolog.Logger
 }
 
@@ -58,7 +58,7 @@ type Verifier struct {
 
 // transaction is the latest transaction of an id.
 type transaction struct {
-	targets map[uint64]bool // nil: the producer has asked for its end
+	targets map[uint64]bool // hashes of the added partitions and groups; nil after EndTxn or InitProducerId
 	end     txn.Action      // the request that has set targets to nil
 	// producer is the producer id and epoch of the latest request other than InitProducerId. Requests with the same producer id
 	// and an earlier epoch change nothing.
@@ -169,7 +169,7 @@ func (v *Verifier) follow(id uint64, r txn.Pass, targets []uint64) (t *transacti
 	case txn.ActWrite, txn.ActCommitOffsets:
 		if r.ReportsEnd {
 			t.inFlight++
-		} else if len(targets) > 0 { // a follower of release 0.7.0
+		} else if len(targets) > 0 { // from a follower that runs release 0.7.0, which sends no EndWrite
 			t.isUnknown = true
 		}
 		needsCheck = slices.ContainsFunc(targets, func(one uint64) bool { return !t.targets[one] })

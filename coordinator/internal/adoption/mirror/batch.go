@@ -110,7 +110,7 @@ func (m *Mirror) runAt(ctx context.Context, brokers Brokers, node int32, rounds 
 func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 	each(rounds, func(r *round) {
 		if len(rounds) > maxRunning && r.purpose < command && r.broker != nil && r.broker.isSlow() {
-			r.broker = nil // leaves the group to the retries; otherwise the timeouts of its rounds would add up
+			r.broker = nil // retry the group later; otherwise the timeouts at this slow broker would add up
 		}
 		r.finish(ctx)
 		m.report(ctx, r, m.queue.end(r, m.config.Load().Interval))
@@ -119,7 +119,7 @@ func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 
 // each runs a function for many rounds at once, so that they share the syncs of the log.
 func each(rounds []*round, f func(*round)) {
-	if len(rounds) == 1 { // a new goroutine would have to grow its stack
+	if len(rounds) == 1 { // run it here, which is cheaper than growing the stack of a new goroutine
 		defer panics.Exit()
 		f(rounds[0])
 		return
@@ -168,7 +168,7 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 // bypass is the error for a group that another client uses directly at the broker, bypassing kcoord.
 type bypass struct {
 	kind, group string
-	found       string // the first foreign offset
+	found       string // describes the first offset at the broker that the mirror did not expect
 	// mayBeOwnLoss means that the mirror has written no offsets of the group since the mirror started. So the unexpected offset
 	// at the broker need not come from another client. kcoord may have copied it there earlier, and then lost its own record of
 	// it.

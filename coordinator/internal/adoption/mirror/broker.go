@@ -22,7 +22,7 @@ const (
 
 	lastWithNames     = 9 // later versions of OffsetCommit have only topic ids
 	firstWithIDs      = 10
-	lastWithRetention = 4 // of OffsetCommit
+	lastWithRetention = 4 // the last version of OffsetCommit with a retention time
 
 	// ownRetention is the retention time that a commit requests if the broker's own setting would expire the offsets too early.
 	ownRetention = 365 * 24 * time.Hour
@@ -47,8 +47,8 @@ func (u unknownTopic) Error() string {
 type broker struct {
 	sender    cluster.Sender
 	node      int32
-	retention time.Duration // the shorter one of the broker's and kcoord's
-	inFlight  chan struct{} // has an element for each request; each needs its own connection
+	retention time.Duration // the broker's or kcoord's retention time, whichever is shorter
+	inFlight  chan struct{} // a semaphore that limits the requests, because each needs its own connection
 
 	mu     sync.Mutex
 	strain strain
@@ -112,7 +112,7 @@ func failureOf(action string, err error) error {
 	return fmt.Errorf("%s at the broker: %w", action, err)
 }
 
-// isAnswer reports whether the broker has accepted or refused a write for certain.
+// isAnswer reports whether err shows for certain that the broker has accepted or refused a write.
 func isAnswer(err error) bool {
 	_, isUnknown := errors.AsType[unknownTopic](err)
 	return err == nil || isUnknown || isDenied(err) || errors.Is(err, ErrBypassed) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID)

@@ -2,9 +2,9 @@
 //
 // # A round
 //
-// A round for a group reads its durable offsets, fetches the broker's, and sends the difference in a commit without a
-// member. So the mirror keeps no list of changes, and a round also repairs offsets that are lost or expired at the
-// broker. Kafka has no conditional commit: another client's commit between the fetch and the write is overwritten.
+// A round is one attempt to mirror a group. It reads the group's durable offsets, fetches the broker's, and sends the difference
+// in a commit without a member. So the mirror keeps no list of changes, and a round also repairs offsets that are lost or expired
+// at the broker. Kafka has no conditional commit: another client's commit between the fetch and the write is overwritten.
 //
 // # The note
 //
@@ -13,8 +13,9 @@
 // the note covers the broker's offsets after a crash at any point. A write without an answer stays in the note for a
 // while, because it can still arrive.
 //
-// The note of a deleted group keeps the name with kcoord until the broker's copy is deleted, too. If that is impossible,
-// the note expires after the retention time, like the copy. A group that never reached the broker has no note.
+// After a group is deleted, its note stays until the broker's copy is deleted, too. Until then, kcoord still owns the group id.
+// If the copy cannot be deleted, the note expires after the retention time, like the copy. A group that never reached the broker
+// has no note.
 //
 // # The contents of the copy
 //
@@ -24,34 +25,38 @@
 // the transaction, the other groups of the same shard wait too. Commands that move an offset back wait for a round. Another
 // tool's reset can reach the broker late, for example around a restart or a failover, or while many offsets expire.
 //
-// While a refusal holds a group's offsets, the Store returns their way back instead (package membercheck).
+// If a group is held after a refused transactional commit, the Store returns the offsets from before the refusal, and the mirror
+// copies those (see package membercheck).
 //
-// The copy must also be usable without kcoord. So a round gives the broker's group a form in which the offsets do not
-// expire early, and in which kcoord's members may join again.
+// The copy must also be usable without kcoord. So a round changes the type of the broker's group if necessary (see form). With
+// the right type, the offsets do not expire early, and kcoord's members may join at the broker.
 //
 // # A flush
 //
-// A give-back ends with a flush. It writes all offsets, deletes all others, and reads the result back. The broker cannot
-// fence a commit without a member, or a deletion. So a flush is refused for a minute after any write without a response.
+// A give-back ends with a flush. It writes all of kcoord's offsets, deletes all others at the broker, and reads the result back.
+// An earlier write of the mirror could still arrive after that, because the broker cannot fence a commit without a member, or a
+// deletion. So a flush is refused for a minute after any write without a response.
 //
 // # A bypass
 //
-// An offset at the broker is foreign if neither the note nor kcoord has it. Another client has committed it, or kcoord
-// has lost its latest writes. Foreign offsets and members at the broker stop all writes for the group. Each round
-// checks this again. It also puts the bypass into the note, so that a restore does not choose a side for the operator.
+// A bypass means that a client uses the group directly at the broker. The mirror reports one if the broker's group has members or
+// a foreign offset. An offset is foreign if neither the note nor kcoord has it: another client has committed it, or kcoord has
+// lost its latest writes. A bypass stops all writes for the group, and each round checks it again. The round also records the
+// bypass in the note, so that even after a restore the operator decides whose offsets count.
 //
-// An older group without a note may have been imported. Its offsets at the broker are stale copies, unless they are
-// ahead of kcoord's. A similar rule covers late commits just after a take.
+// A group without a note may have been imported, unless it was new to the broker. Its offsets at the broker count as stale
+// copies, unless they are ahead of kcoord's. A similar rule covers late commits just after a take.
 //
 // # A lost write
 //
 // A broker that loses the end of its log shows older offsets, which look foreign. So the mirror finds the group's latest
-// commit in __consumer_offsets before it reports a bypass. It replaces the offsets if that commit is not later than its own
-// last write, and has an earlier leader epoch than the partition. A log can only lose its end with a new epoch. The second
-// condition needs no clock, so a broker's slow clock alone cannot hide a bypass.
+// commit in __consumer_offsets before it reports a bypass. It replaces the offsets under two conditions. First, that commit is
+// not later than the mirror's last write. Second, the commit has an earlier leader epoch than its partition has now, because a
+// log can lose its end only in a leader change. The second condition needs no clock, so a broker's slow clock alone cannot hide a
+// bypass.
 //
 // If kcoord loses the end of its own log, the broker's newer offsets look exactly like a client's commits. The operator
-// must choose, and the error has the command for each cause.
+// must decide which has happened, and the error message names the command for each case.
 //
 // # The order of rounds
 //
@@ -63,6 +68,6 @@
 // # The rate
 //
 // A round costs several times as much as a commit. So the lists and the sweep share the configured rate, however many groups wait.
-// Only commands are exempt. Except for resets, the mirror also pauses for the broker's throttle time. With many busy groups
-// a high age is normal, so Stats.Stalled tells whether anything but the rate holds the mirror back.
+// Only operators' commands are exempt. Except for resets, the mirror also pauses for the broker's throttle time. With many busy
+// groups a high Stats.Age is normal. Stats.Stalled shows whether anything other than the rate delays the mirror.
 package mirror

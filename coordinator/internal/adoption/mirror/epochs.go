@@ -23,13 +23,13 @@ func (r *round) missingEpochs() int {
 	if gap > maxEpochGap+2*r.Members {
 		return 0
 	}
-	return gap + r.Members // a give-back adds an epoch for each member, and its flush must be quick
+	return gap + r.Members // add in advance the epoch that a give-back needs for each member, to keep its flush quick
 }
 
 func (r *round) raiseEpoch(ctx context.Context) error {
 	for range r.missingEpochs() {
 		if r.purpose != flush && r.broker.visits.Add(1) > maxBatchVisits {
-			return nil // the group's next round continues
+			return nil // the group's next round adds the remaining epochs
 		}
 		if err := r.visitAsConsumer(ctx); err != nil {
 			return err

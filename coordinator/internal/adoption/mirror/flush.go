@@ -57,7 +57,7 @@ func (r *round) flush(ctx context.Context, now time.Time) error {
 			return largeMetadata{o}
 		}
 	}
-	return r.checkTopics(ctx) // older brokers take offsets by name, also for a topic that was just created again
+	return r.checkTopics(ctx) // older brokers accept offsets by topic name, even if the topic was just created again
 }
 
 // checkFlush predicts whether a flush would fail, and returns the likely error.

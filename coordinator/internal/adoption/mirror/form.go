@@ -31,9 +31,9 @@ const (
 // description is the state of the broker's group, apart from its offsets.
 type description struct {
 	form            form
-	epochAtBroker   int32 // of a consumer group
+	epochAtBroker   int32 // the group epoch, if it is a consumer group
 	describeErr     error // why the form is undescribed
-	hasMembers      bool  // other than the mirror's own
+	hasMembers      bool  // the group has members other than the mirror's temporary one
 	hasMirrorMember bool  // an interrupted round has left the mirror's member there
 	lacksConsumers  bool  // the broker does not serve KIP-848
 }
@@ -116,7 +116,7 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.RebalanceTimeoutMillis, req.ProtocolType, req.Protocols = r.id, 1000, "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 	var code int16
-	for _, session := range []time.Duration{10 * time.Second, 45 * time.Second, 6 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute} { // the broker has limits
+	for _, session := range []time.Duration{10 * time.Second, 45 * time.Second, 6 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute} { // try until the broker's limits allow one
 		req.SessionTimeoutMillis = int32(session.Milliseconds())
 		resp, err := req.RequestWith(ctx, r.broker)
 		if err != nil {
@@ -125,13 +125,14 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 		if code = resp.ErrorCode; code == kerr.MemberIDRequired.Code || code == 0 {
 			r.hasWritten = true
 			leave := &kmsg.LeaveGroupRequest{Group: r.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: resp.MemberID}}}
-			_, _ = leave.RequestWith(ctx, r.broker) // otherwise the id ends with its session
+			_, _ = leave.RequestWith(ctx, r.broker) // if this fails, the member id expires with its session
 			return nil
 		}
 		if code == kerr.NotCoordinator.Code {
-			// Either the broker or a sidecar of release e65fcdbe has sent this error. Such a sidecar answers the request itself.
-			// The group can then stay a consumer group, because its first classic member converts it. If the broker has sent the
-			// error, it will also refuse the commit that follows.
+			// NOT_COORDINATOR comes either from the broker, or from a kcoord sidecar of release e65fcdbe, which answers this
+			// request itself. In both cases the error can be ignored. With such a sidecar, the group can stay a consumer group,
+			// because its first classic member converts it. If the broker has sent the error, it will also refuse the commit that
+			// follows.
 			return nil
 		}
 		if code != kerr.InvalidSessionTimeout.Code {

@@ -9,16 +9,17 @@ import (
 )
 
 const (
-	poll = 200 * time.Millisecond // collects a batch
+	poll = 200 * time.Millisecond // the wait for more changed groups to fill a batch
 
-	firstSweep = 3 * time.Second // leaves the start to the clients
+	firstSweep = 3 * time.Second // delay of the first sweep, so that clients come first after a start
 	sweepPause = 30 * time.Second
-	sweepRate  = 100 // groups per second after the first sweep, which has the whole rate
-	sweepCost  = 0.2 // of a comparison, as a part of a write; comparisons are batched
+	sweepRate  = 100 // groups per second in a periodic sweep; an urgent one, like the first, uses the full rate
+	sweepCost  = 0.2 // cost of a sweep's round that only compares, relative to a write; comparisons are batched
 )
 
-// runBatch runs one round for each group, which compares the group's offsets with their copy at the broker. A round costs 1 for
-// each 100 offsets, and at least 1. The cost of a round that writes nothing is multiplied by quietCost.
+// runBatch runs one round for each group, which compares the group's offsets with their copy at the broker. The outcome contains
+// the batch's cost, which counts against the mirror's rate limit. A round costs 1 for each 100 offsets, and at least 1. The cost
+// of a round that writes nothing is multiplied by quietCost.
 func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quietCost float64) outcome {
 	o := outcome{began: time.Now(), groups: len(groups)}
 	for _, r := range m.run(ctx, groups, p, m.own) {
@@ -33,7 +34,7 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 			o.failed++
 		}
 		if r.broker != nil {
-			o.add(r.broker.strain) // all its requests have ended
+			o.add(r.broker.strain) // needs no lock, because all requests to the broker have ended
 		}
 	}
 	return o
@@ -68,7 +69,7 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 		if len(groups) < size {
 			pause = max(pause, min(poll, c.Interval))
 		}
-		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // retries may be of bypassed groups only
+		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // not for retries, which may contain only bypassed groups
 		if !isFruitless && !o.isSlow(c.Rate) {
 			m.queue.setOnTime(l, time.Now().Add(pause))
 		}
@@ -88,7 +89,7 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 		}
 		if isUrgent := isOn && m.mustSweep.Swap(false); isUrgent || m.store.IsActive() && time.Since(last) >= pause {
 			if since := m.overflowed.Load(); isUrgent && since != nil {
-				m.unswept.CompareAndSwap(nil, since) // this sweep finds the changes so far
+				m.unswept.CompareAndSwap(nil, since) // this sweep will find the changes that overflowed the queue
 				m.overflowed.Store(nil)
 			}
 			if isComplete := m.sweep(ctx, isOn, isUrgent); isUrgent && isComplete {
