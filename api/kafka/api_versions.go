@@ -113,8 +113,8 @@ func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int
 
 var errClusterUnknown = fmt.Errorf("%w: the client expects a certain cluster, and no broker has named its cluster yet", proxy.ErrBroker)
 
-// isBroker reports whether the client has connected to the address of the broker with this id. sidecarNode is the id of the
-// broker behind a sidecar. If kcoord does not know which broker the port stands for (a negative id), isBroker returns true.
+// isBroker reports whether the client has connected to the address of the broker with this id. If kcoord is a sidecar,
+// sidecarNode is the id of its broker. The result is also true if kcoord does not know which broker the port stands for.
 func (c *conn) isBroker(id, sidecarNode int32) bool {
 	node := sidecarNode
 	if c.port.listener.Gateway != nil {
@@ -225,8 +225,8 @@ func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err er
 // answered.
 //
 // The announced versions must not depend on a feature or a setting. A client reads the features on one connection, but the
-// versions on each connection. If it combined transaction version 2 with Produce 11, its records would not be part of its
-// transaction.
+// versions on each connection, so it may combine announcements from different times. For example, it could use transaction
+// version 2 with Produce 11. Its records would then not be part of its transaction.
 func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) *announcement {
 	a := &announcement{brokerResponse: brokerResponse, resp: kmsg.NewApiVersionsResponse()}
 	for i := range apis {
@@ -238,7 +238,7 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) 
 				continue
 			}
 			maxVersion = min(maxVersion, last)
-			if first > l.Current { // otherwise kcoord can translate the earlier versions
+			if first > l.Current { // if the broker serves l.Current, kcoord can translate the earlier versions to it
 				minVersion = max(minVersion, first)
 			}
 		} else if l.Optional {

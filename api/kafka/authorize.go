@@ -133,7 +133,8 @@ func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map
 	return denied, err
 }
 
-// betweenRequests calls ask if the broker would now accept a request that kcoord sends on its own initiative.
+// betweenRequests calls ask only if kcoord may send a request of its own to the broker now. The client must have an open
+// connection to the broker, and its SASL session, if any, must be valid.
 func (c *conn) betweenRequests(ask func()) {
 	switch {
 	case c.broker == nil || c.endError() != nil:

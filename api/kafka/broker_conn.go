@@ -84,7 +84,7 @@ func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 // reveals its identity only after the login.
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
-	if c.software.Name != upstream.SoftwareName { // the markers of other sidecars must not wait for clients
+	if c.software.Name != upstream.SoftwareName { // other sidecars skip the queue, so that their markers do not wait behind clients
 		leave, err := c.port.dials.enter(c.srv.stop, c.done)
 		if err != nil {
 			return nil, g, err
@@ -129,7 +129,7 @@ func (p *port) shareVersions(resp *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsRe
 
 // dialBroker connects to the broker of the port that the client has connected to.
 func (c *conn) dialBroker() (net.Conn, error) {
-	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // it must not get the client's credentials
+	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // another broker must not get the client's credentials
 		return nil, err
 	}
 	return c.srv.dialFor(c.Context(), c.port, c.brokerToDial(), c.certificate)
@@ -159,7 +159,7 @@ func (c *conn) checkBrokerAfterLogin() error {
 	return nil
 }
 
-// suspectBroker makes a gateway check the broker of the client's port.
+// suspectBroker makes a gateway check at once whether the broker of the client's port is still up.
 func (c *conn) suspectBroker() {
 	if n := c.srv.o.Upstream.Node(c.port.node); n != nil {
 		n.Lost()
@@ -197,13 +197,14 @@ func (c *conn) checkBrokerIsUp() error {
 	return err
 }
 
-// maxProducePause limits the wait in pauseProducer. With it, ten retries of a producer last as long as the default
-// delivery.timeout.ms of Java's producer.
+// maxProducePause limits the wait in pauseProducer. Ten such pauses add up to the default delivery.timeout.ms of Java's producer.
 const maxProducePause = 12 * time.Second
 
-// pauseProducer waits for the broker to return before kcoord closes a connection whose Produce could not be forwarded. Otherwise
-// producers would use up their retries while the broker restarts. A dead broker would slow them down by refusing connections. A
-// sidecar without a quorum cannot do that, because clients still need it as their coordinator.
+// pauseProducer waits for the broker to return before kcoord closes a connection whose Produce could not be forwarded. Without
+// the pause, producers would use up their retries while the broker restarts.
+//
+// Only a sidecar without a quorum pauses. Other ports slow producers down by refusing connections, as a dead broker does. Such a
+// sidecar cannot do that, because clients still need it as their coordinator.
 func (c *conn) pauseProducer() {
 	up := c.srv.o.Upstream
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {

@@ -70,7 +70,8 @@ func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
 	c.client.Software = clients.Shorten(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 }
 
-// oldOutcome applies the policy for old clients to the latest client id. Only the reader may call it.
+// oldOutcome returns the decision of the policy for old clients, based on the client id of the latest request. Only the
+// connection's reader goroutine may call it.
 func (c *conn) oldOutcome() clients.Outcome { return c.srv.limits.Load().OldClients.Decide(c.clientID) }
 
 // admitOld counts a request in a version that Kafka 4 removed. It returns errDenied if the policy for old clients denies the

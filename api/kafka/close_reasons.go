@@ -16,9 +16,9 @@ import (
 // closeReason says how kcoord ends and reports a connection after an error.
 type closeReason struct {
 	err         error
-	label       string // in kcoord_listener_connections_closed_total; empty if the client has closed the connection
+	label       string // the reason in kcoord_listener_connections_closed_total; empty if the client has closed the connection
 	level       zerolog.Level
-	isRetriable bool // a new connection can succeed, so the client gets a reset if it needs one to try again
+	isRetriable bool // a new connection can succeed, so send a TCP reset to clients that retry only after one
 }
 
 // closeReasons lists all reasons for closing a connection. If an error wraps several of them, the first one in this list applies.
@@ -42,7 +42,7 @@ var closeReasons = []closeReason{
 	{err: wire.ErrMemory, label: "too_large", level: zerolog.WarnLevel},
 	{err: errUnknownAPI, label: "unsupported", level: zerolog.WarnLevel},
 	{err: errVersion, label: "unsupported", level: zerolog.WarnLevel},
-	{err: errDenied, label: "denied", level: zerolog.DebugLevel}, // conn.warnOld has warned
+	{err: errDenied, label: "denied", level: zerolog.DebugLevel}, // conn.warnOld has already logged a warning
 	{err: errSlowReader, label: "slow_reader", level: zerolog.WarnLevel},
 	{err: panics.ErrRecovered, label: "panic", level: zerolog.WarnLevel},
 

@@ -38,7 +38,7 @@ import (
 type conn struct {
 	srv      *Server
 	nc       net.Conn
-	socket   *net.TCPConn   // nc without TLS; nil for a relayed request
+	socket   *net.TCPConn   // the socket below nc's TLS; nil for a relayed request
 	port     *port          // the port that the client has connected to
 	number   uint64         // later connections have higher numbers
 	remote   string         // host:port
@@ -59,14 +59,14 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
-	expectedNode   int32             // the node id in ApiVersions; used by the reader
+	expectedNode   int32             // the broker id that the client has named in ApiVersions; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 	keepAliveTimer atomic.Pointer[time.Timer]
-	keptAliveAt    time.Time // the dial or the latest keepAlive; used by the goroutine that has set keepAliveIsDue
+	keptAliveAt    time.Time // when the dial or the latest keepAlive happened; used by the goroutine that has set keepAliveIsDue
 
 	workarounds workarounds.Conn
-	isWoken     atomic.Bool // see wake
+	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, to wake a hanging client
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
@@ -74,18 +74,18 @@ type conn struct {
 	hostLimits  hostLimits          // used by the reader
 	principal   string              // empty until an audit line or the history needs it; used by the reader
 	sender      *group.Sender       // nil until Sender is called; used by the reader
-	hasFetched  bool                // see NoteFetch; used by the reader
+	hasFetched  bool                // the client has fetched offsets; used by the reader
 	nodeKey     nodekey.Fingerprint // empty unless another kcoord has opened the connection; used by the reader
 	saslErr     error               // ends the connection after the response that reports it; used by the reader
 
-	role         *Role    // the role for the current request; used by the reader
-	predatesTerm bool     // the connection was accepted in an earlier role; used by the reader
-	isRelayed    bool     // the client is connected to a follower
-	origin       *origin  // nil if the follower has authorized a single request itself, or if there is no follower
-	relaying     relaying // on a follower
+	role         *Role    // this node's role for the current request; used by the reader
+	predatesTerm bool     // this node's role has changed since it accepted the connection; used by the reader
+	isRelayed    bool     // this conn stands for a client that is connected to a follower
+	origin       *origin  // the follower that relays the whole connection; nil if it relays and authorizes a single request, or if !isRelayed
+	relaying     relaying // used if this node is a follower that relays the requests to the leader
 
-	// The goroutine that reads the client's requests holds the lock reading while it handles a request or ends the connection.
-	// Any other goroutine may send a request to the broker in its place while holding this lock.
+	// reading is held by the reader while it handles a request or ends the connection. Any other goroutine that holds this lock
+	// may send a request to the broker in the reader's place.
 	reading sync.Mutex
 
 	mu        sync.Mutex
@@ -95,14 +95,14 @@ type conn struct {
 	weight    int               // sum of the weights of all calls; see windowBytes
 	handling  *slot             // the call whose handler is running; only the reader may use it
 	writing   bool              // whether a goroutine is writing responses; there is never a second one
-	writer    func()            // runWriter; a go statement with the method would allocate
+	writer    func()            // c.runWriter, bound once, because a go statement with the method would allocate
 	passing   bool              // the running handler waits for the broker; see conn.Forward
 	draining  bool              // the server shuts down
 	brokerErr error             // why the connection to the broker has ended
 	closeErr  error             // why the connection was closed
 	done      chan struct{}     // closed together with the connection
 	broker    *proxy.BrokerConn // nil until a request is forwarded
-	greeting  upstream.Greeting // of that connection, see shareVersions; zero if the broker runs inside kcoord
+	greeting  upstream.Greeting // the broker's greeting on its connection (see shareVersions); zero if the broker runs inside kcoord
 	client    clients.Connected // only the reader changes it
 }
 
@@ -121,7 +121,7 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 func (c *conn) runReader() {
 	err := panics.Try(c.serve)
 	c.guard(func() { c.finish(err) })
-	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // any other error follows from the wake-up
+	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // the wake-up has caused any error except a panic
 		err = errWake
 	}
 	c.guard(func() { c.srv.removeConn(c, err) })
@@ -244,7 +244,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 		return err
 	}
 	c.noteBody(k, b[h.Size:])
-	if a.Key == kmsg.OffsetFetch && !c.isRelayed { // only the follower sees the requests behind a relayed one
+	if a.Key == kmsg.OffsetFetch && !c.isRelayed { // a relayed fetch cannot wait here: only the follower sees the client's later requests
 		return c.handle(k, waitingFetch{k, h.Size, n}.handle, b[h.Size:], n, elements)
 	}
 	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
@@ -347,13 +347,13 @@ func (c *conn) finish(err error) {
 	c.flushed()
 	c.close(err)
 	c.flushed()
-	if timer := c.keepAliveTimer.Load(); timer != nil { // it would keep the connection in memory for minutes
+	if timer := c.keepAliveTimer.Load(); timer != nil { // a pending timer would keep the connection in memory for minutes
 		timer.Stop()
 	}
 	if c.session != nil {
 		c.session.Close()
 	}
-	if c.broker != nil && <-c.responsesEnded == nil { // after a panic, the read buffer is not used again
+	if c.broker != nil && <-c.responsesEnded == nil { // if readResponses has panicked, do not release its read buffer for reuse
 		c.broker.Wait()
 	}
 	c.in.Release()

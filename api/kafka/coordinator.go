@@ -101,7 +101,7 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
 	answers := source.Owners(c.Context(), questions)
-	if !c.isRelayed || c.origin != nil { // otherwise the follower has asked on the client's connection
+	if !c.isRelayed || c.origin != nil { // for a single relayed request, the follower has already done these lookups
 		c.lookUpHidden(source, entity.Group, questions, answers)
 		c.lookUpHidden(source, entity.Txn, questions, answers)
 	}
@@ -113,9 +113,9 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 	return answers
 }
 
-// lookUpHidden handles the groups or transactional ids that kcoord's account is not allowed to describe. It looks them up on the
-// client's own connection to the broker, and updates their answers. It repeats the lookup even if an earlier one did not find the
-// group or id at the broker.
+// lookUpHidden finds the owners of the groups or transactional ids that kcoord's account is not allowed to describe. It looks
+// them up on the client's own connection to the broker, and updates their entries in answers. It looks an id up again even if an
+// earlier lookup did not find the id at the broker.
 func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []call.Question, answers []ownership.Answer) {
 	var hidden []int
 	var ids []string
@@ -142,7 +142,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	var foundAt []int
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
-		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // an unconfirmed absence must not renew the cached owner
+		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // "not found" is unconfirmed here, so it must not renew the cached owner
 		case f.Err == nil, f.IsDenied() && c.ignoresACLs():
 			q.Recheck, q.Found = false, ownership.Kcoord
 			if f.Has {
@@ -162,8 +162,8 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 }
 
 // confirmAbsent double-checks the groups or transactional ids that the client's broker reports as missing, and returns the
-// results. A broker that is no longer the coordinator would not know the newest ones. So kcoord first has other brokers confirm
-// that this broker is the coordinator, and then asks it again.
+// results. That broker may no longer be the coordinator, and would then not know recently created ids. So kcoord first has other
+// brokers confirm the coordinator, and then asks the client's broker again.
 func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[string]cluster.Finding) {
 	if len(ids) == 0 {
 		return nil
@@ -181,8 +181,8 @@ func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[strin
 	return findings
 }
 
-// confirmCoordinator asks the client's broker for the coordinator of a group or transactional id. It fails if the other brokers
-// do not confirm that coordinator, which may then be deposed.
+// confirmCoordinator asks the client's broker for the coordinator of a group or transactional id. It returns an error unless the
+// other brokers confirm that answer, because the named coordinator may have been deposed.
 func (c *conn) confirmCoordinator(name entity.Name) error {
 	req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}}
 	found, err := req.RequestWith(c.Context(), cluster.RequestorFunc(c.askNewest))
@@ -209,8 +209,8 @@ func (c *conn) confirmCoordinator(name entity.Name) error {
 	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
 }
 
-// openWitnesses returns a client for asking all brokers to confirm a coordinator. A follower needs its own, because it has no
-// coordinator.Node. Shutdown closes the client.
+// openWitnesses returns a client with which kcoord asks all brokers to confirm a coordinator. A follower needs this separate
+// client, because it has no coordinator.Node whose client it could use. Shutdown closes the client.
 func (s *Server) openWitnesses() (*cluster.Client, error) {
 	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
 	if err != nil {
@@ -220,8 +220,8 @@ func (s *Server) openWitnesses() (*cluster.Client, error) {
 	return cluster.New(ordinarySender{client}), nil
 }
 
-// ordinarySender is a cluster.Sender that sends no node key, so other sidecars treat it as an ordinary client. They would refuse
-// the key if this node is only an observer in the quorum.
+// ordinarySender is a cluster.Sender that sends no node key (see package nodekey), so other sidecars treat it as an ordinary
+// client. Those sidecars would refuse this node's key if the node is only an observer in the quorum.
 type ordinarySender struct{ client *kgo.Client }
 
 func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
@@ -236,20 +236,20 @@ func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) 
 	return resp, err
 }
 
-// handlerWithoutOwner decides whether kcoord or the broker handles a request whose group or transactional id has no known owner,
-// even after a lookup on the client's connection. It chooses a handler only if the request cannot create the group or
-// transactional id there. Otherwise it returns Nobody.
+// handlerWithoutOwner decides whether kcoord or the broker handles the current request when the owner of its group or
+// transactional id is unknown, even after a lookup on the client's connection. It picks kcoord or the broker only if the request
+// cannot create the group or transactional id there. If neither is safe, it returns Nobody.
 func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownership.Owner {
-	key := kmsg.Produce // has no handler
+	key := kmsg.Produce // Produce is checked outside a handler, so c.handling is nil for it
 	if c.handling != nil {
 		key = c.handling.API.Key
 	}
 	switch {
-	case key == kmsg.FindCoordinator: // sends the client to the broker that can tell
+	case key == kmsg.FindCoordinator: // the broker's answer sends the client to the coordinator, which knows the id if it exists
 		return ownership.Broker
 	case kind == entity.Txn && key != kmsg.InitProducerID: // kcoord lacks the id, so only a broker can have started the producer
 		return ownership.Broker
-	case f.IsDenied(): // kcoord's own checks refuse such a client
+	case f.IsDenied(): // the client lacks the right, so kcoord's own checks will refuse it
 		return ownership.Kcoord
 	}
 	return ownership.Nobody
@@ -270,9 +270,9 @@ func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Respons
 	return resp, err
 }
 
-// ListsBroker implements call.Ownership. It reports whether a list response includes the broker's groups and transactional ids. A
-// follower adds those of its broker itself. In a quorum of gateways, a gateway's own port leaves them out, because clients also
-// ask the brokers' ports and would see them twice.
+// ListsBroker implements call.Ownership. It reports whether a list response includes the groups and transactional ids that the
+// broker owns. The result is false for a relayed request, because the follower adds the entries of its own broker. It is also
+// false at a gateway's own port in a quorum, because clients also ask the brokers' ports and would see the entries twice.
 func (c *conn) ListsBroker() bool {
 	hasOwners := c.srv.latestRole().ownerSource() != nil
 	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
@@ -312,7 +312,7 @@ func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool,
 	switch {
 	case c.nodeKey == "" || c.isStranger() || saslAPIs[a.Key] != nil:
 		return false, nil
-	case a.Key == kmsg.ApiVersions: // a node connects before it leads, and before others know its key
+	case a.Key == kmsg.ApiVersions: // allow an unknown key: a node connects before it leads, and before others know its key
 		return true, nil
 	case c.srv.o.Quorum != nil && c.srv.o.Quorum.HasKey(c.nodeKey):
 		return true, nil

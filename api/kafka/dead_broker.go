@@ -58,8 +58,8 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 }
 
 // mayRefuse reports whether a port may refuse connections while its broker is dead. A gateway's own port stays open, because
-// clients also reach the coordinator there. So does the port of a sidecar without a quorum, unless the sidecar shares the port
-// with its broker. The broker may need that port at its next start.
+// clients also reach the coordinator there. For the same reason, the port of a sidecar without a quorum stays open. The exception
+// is a sidecar that shares its port with its broker, because the broker may need that port at its next start.
 func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0
@@ -77,7 +77,7 @@ func (s *Server) isFollowerWithoutBroker(ctx context.Context, p *port) bool {
 	}
 	nc, err := s.dialFor(ctx, p, p.node, nil)
 	if isDialError(err) {
-		return isFollower() // the attempt may have taken seconds
+		return isFollower() // check again, because the dial may have taken seconds
 	}
 	p.reachedAt = time.Now()
 	if err == nil {

@@ -30,7 +30,7 @@ type dialQueue struct {
 	once    sync.Once
 	dialing chan struct{}
 
-	hasFastAnswer, hasSlowAnswer atomic.Bool // compared with distantDial
+	hasFastAnswer, hasSlowAnswer atomic.Bool // whether any answer has taken at most distantDial, and whether any has taken longer
 }
 
 // enter waits until a client may dial. The caller calls leave when the broker has answered, or the dial has failed.

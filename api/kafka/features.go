@@ -23,8 +23,9 @@ type Versions interface {
 // meansCluster reports whether clients see and change the cluster's features. Otherwise they see kcoord's own.
 func (s *Server) meansCluster() bool { return s.o.Features != nil && s.o.Features.MeansCluster() }
 
-// addClusterFeatures adds the broker's features to the response. Clients choose their protocol by transaction.version, so they
-// see level 2 only if kcoord serves it. Levels 0 and 1 have the same protocol. The features' epoch is a sum, as in addFeatures.
+// addClusterFeatures adds the broker's features to the response. It announces transaction.version 2 only if kcoord serves that
+// level, because clients choose their protocol by this feature. Levels 0 and 1 have the same protocol. The announced features
+// epoch is the sum of kcoord's epoch and the broker's, as in addFeatures.
 func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
 	broker := a.brokerResponse
 	if broker == nil || broker.FinalizedFeaturesEpoch < 0 {
@@ -40,10 +41,11 @@ func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
 	}
 }
 
-// isOwnFeature reports whether kcoord, rather than the broker, decides a feature's level. It applies when clients see kcoord's
-// own features. kcoord decides the features of the coordinator's records and protocols. The broker decides the features of KRaft
-// if it has them, which an embedded broker never does. The broker also decides the features of share groups and streams groups,
-// unless it is embedded.
+// isOwnFeature reports whether kcoord, rather than the broker, decides a feature's level. It applies only when clients see
+// kcoord's own features.
+//
+// kcoord decides all features, with two exceptions. The broker decides the features of share groups and streams groups, unless it
+// is embedded. It also decides those features of KRaft that it announces. An embedded broker announces none.
 func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 	switch f {
 	case metadataversion.ShareVersion, metadataversion.StreamsVersion:
@@ -79,8 +81,8 @@ func (a *announcement) addFeatures(f *upgrade.Finalized, transactionVersion int1
 		return
 	}
 	resp.FinalizedFeaturesEpoch = max(resp.FinalizedFeaturesEpoch, 0) + f.Epoch
-	// The tools of Kafka 4 have no names for versions below LowestOfKRaft4. So announce a lower version as the minimum only if
-	// that version is currently finalized.
+	// Normally announce LowestOfKRaft4 as the minimum, because the tools of Kafka 4 have no names for lower versions. The minimum
+	// is lower only if a lower version is currently finalized.
 	lowest := min(metadataversion.LowestOfKRaft4, max(f.Version, metadataversion.LowestLevel))
 	a.addFeature(metadataversion.FeatureName, lowest.Level(), metadataversion.Latest.Level(), f.Version.Level())
 	for _, feature := range metadataversion.Features() {
@@ -130,9 +132,12 @@ func (s *Server) transactionVersion(f *upgrade.Finalized) int16 {
 	return min(f.Levels[metadataversion.TransactionVersion], s.o.TransactionVersion)
 }
 
-// announcedTransactionVersion returns the transaction.version that clients see. Clients also use this level for the transactional
-// ids that the broker owns. A broker at level 1 still serves transaction version 2, but at level 0 such a transaction blocks its
-// id. So clients see at most level 1 if the broker is at level 0. Running producers can still use version 2 with kcoord's ids.
+// announcedTransactionVersion returns the transaction.version that clients see. It is at most 1 if the broker is at level 0, or
+// is older than Kafka 4.
+//
+// The reason is that clients also use this level for the transactional ids that the broker owns. A broker at level 1 still serves
+// transaction version 2. But at a broker with level 0, a transaction of version 2 blocks its transactional id. Running producers
+// can still use version 2 with the ids that kcoord owns.
 func (s *Server) announcedTransactionVersion(f *upgrade.Finalized, broker *kmsg.ApiVersionsResponse) int16 {
 	own := s.transactionVersion(f)
 	if broker == nil || s.o.Embedded {

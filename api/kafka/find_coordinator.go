@@ -48,7 +48,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	}
 	var passed map[string]call.Part
 	var own []string
-	if c.clientID != upstream.ProbeID { // a lookup at the broker would need a right, and could create an internal topic
+	if c.clientID != upstream.ProbeID { // a probe skips the broker, where a lookup needs a right and could create an internal topic
 		passed = c.passKeys(k, req)
 		own = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
 	}
@@ -182,7 +182,8 @@ func deniedKeys(k *call.Call, typ int8, keys []string) (map[string]bool, *access
 	return nil, nil
 }
 
-// coordinatorMessage returns Kafka's message for an error code. Since version 4, Kafka explains only unknown types.
+// coordinatorMessage returns Kafka's message for an error code. Since version 4, Kafka sends a message only if the coordinator
+// type is unknown.
 func coordinatorMessage(k *call.Call, typ int8, code int16) string {
 	switch {
 	case k.Version >= 4 && typ >= 0 && typ <= shareCoordinator:
@@ -224,9 +225,9 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 	return 0, func(string) nodeAddress { return at }
 }
 
-// agreeWithDataBrokers wraps locate so that it returns the same coordinator as the brokers without a sidecar do. Otherwise a
-// producer could alternate between two coordinators, and would be fenced. The result of locate stays in effect if those brokers
-// name no coordinator for a key, or name a broker without a sidecar.
+// agreeWithDataBrokers wraps locate so that it names the same coordinator as the data brokers, which are the brokers without a
+// sidecar. If the answers differed, a producer could alternate between two coordinators, and would be fenced. The wrapper falls
+// back to locate if the broker names no coordinator for a key, or names a broker without a sidecar.
 func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
 	if c.srv.o.Quorum == nil || !c.srv.hasDataBrokers() || len(keys) == 0 {
 		return locate
@@ -246,9 +247,9 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 	}
 }
 
-// belongsElsewhere reports whether the current request has reached a coordinator broker that does not lead the partition of its
-// group or transactional id. kcoord could serve the request. But clients must leave a broker that has given up its partitions,
-// because it may stop next.
+// belongsElsewhere reports whether the client should send the current request to another coordinator broker, because that one
+// leads the partition of the group or transactional id. kcoord could serve the request here too. But a broker that has given up
+// its partitions may stop next, so clients must leave it.
 func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if c.srv.o.Quorum == nil || c.handling == nil || !c.srv.hasDataBrokers() {
 		return false
@@ -258,7 +259,7 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
-	if c.origin == nil && isRead(a.Key) { // the leader's own broker lists all names, and tools then ask it about them
+	if c.origin == nil && isRead(a.Key) { // the leader's own broker lists all groups and ids, so tools send it their reads
 		return false
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()

@@ -80,8 +80,8 @@ func (c *conn) route(a *call.API, h *wire.Header, n int) (call.Route, error) {
 	}
 }
 
-// forward sends a request of n bytes to the broker. If silent is set, the request has no response. p is a Produce of a
-// transaction, or nil.
+// forward sends a request of n bytes to the broker. If silent is set, the request has no response. p is nil unless the request is
+// a transactional Produce.
 func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy.Produce) error {
 	c.srv.m.request(a.Key, h.Version, n)
 	if err := c.ConnectToBroker(); err != nil {
@@ -140,8 +140,8 @@ func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 	return 0, 0, kerr.UnsupportedVersion
 }
 
-// Forward implements call.Broker. As for other forwarded requests, the wait has no timeout apart from the one for idle
-// connections. A shutdown also ends the wait if the broker may have parked the request.
+// Forward implements call.Broker. As for other forwarded requests, only the timeout for idle connections limits the wait for the
+// response. If the broker may park the request, a shutdown also ends the wait.
 func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
 	if c.origin != nil {
 		return originBroker{c.origin, relay.Pass}.Ask(req)

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// maxSearchedBytes is the size of the largest request in which kcoord looks for the settings of groups or voters. If a larger
-// request changes a group's settings, the periodic refresh finds the change.
+// maxSearchedBytes is the size of the largest request that kcoord searches for the settings of a group or of a quorum's voter. If
+// a larger request changes a group's settings, kcoord notices the change at the next periodic refresh.
 const maxSearchedBytes = 256 << 10
 
 // alteredGroups returns the groups whose settings a request of n bytes changes. It does not consume the request, and
@@ -44,7 +44,8 @@ func (c *conn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string
 	return groups, nil
 }
 
-// groupSettingsChanged makes the next heartbeats of some groups read their settings again, here and on the leader.
+// groupSettingsChanged expires the cached settings of these groups, on this node and on the quorum's leader. The groups' next
+// heartbeats then read the settings again.
 func (s *Server) groupSettingsChanged(groups []string) {
 	s.o.Upstream.GroupSettingsChanged(groups)
 	if leader := s.latestRole().Leader; leader != nil {

@@ -22,8 +22,8 @@ import (
 type hostLimits struct {
 	*hostacl.Limits // nil for most clients
 
-	of              *hostacl.Set // from which the limits were derived
-	hasShareSession bool         // the client has opened a share session within these limits
+	of              *hostacl.Set // the ACLs from which Limits was derived
+	hasShareSession bool         // the client has opened a share session while these limits applied
 }
 
 var errOldSession = fmt.Errorf("%w, so it must open a new fetch session, whose topics kcoord can check", hostacl.ErrRefused)
@@ -53,7 +53,7 @@ func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 		return l.CheckAPI(key)
 	case key == kmsg.Metadata: // filteredMetadata applies the limits
 		return nil
-	case key == kmsg.Produce && l.CheckAPI(key) == nil: // no limit concerns it, so kcoord need not buffer the records
+	case key == kmsg.Produce && l.CheckAPI(key) == nil: // no limit affects Produce, so kcoord need not buffer the records
 		return nil
 	}
 	return c.checkNames(a, *h, n)
@@ -85,7 +85,7 @@ func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 		return err
 	}
 	body, isValid := b[h.Size:], true
-	elements := len(body) // the upper limit, because package wire has no layouts for most forwarded requests
+	elements := len(body) // an upper bound: package wire cannot count the elements of most forwarded requests
 	if a.Handle != nil || a.Key == kmsg.Produce {
 		elements, isValid = wire.Validate(h.Key, h.Version, h.Version >= a.Flexible, body)
 	}
@@ -113,7 +113,7 @@ var errHiddenTopic = fmt.Errorf("%w, and the broker does not name a topic whose 
 func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
 	req, pending := &kmsg.MetadataRequest{Version: 12}, map[[16]byte]bool{}
 	for _, id := range ids {
-		if t := c.srv.o.Upstream.Topics().AskedID(id); t != nil { // an id never gets another name, so the view need not be fresh
+		if t := c.srv.o.Upstream.Topics().AskedID(id); t != nil { // a topic id never gets another name, so old metadata is good enough
 			names = append(names, t.Name)
 		} else if !pending[id] {
 			pending[id], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{TopicID: id})
@@ -140,18 +140,19 @@ func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
 	return names, nil
 }
 
-// checkSession keeps a client from reading topics through a fetch session. The broker remembers a session's topics, so the
-// request does not list them for kcoord to check. An error closes the connection, and the client then opens a new session.
+// checkSession keeps a client from bypassing its limits through a fetch session. The broker remembers a session's topics, so
+// later requests do not list them, and kcoord cannot check them. An error closes the connection, and the client then opens a new
+// session.
 func (l *hostLimits) checkSession(req kmsg.Request, body []byte) error {
 	if !l.Restricts(kmsg.ACLResourceTypeTopic, kmsg.ACLOperationRead) {
 		return nil
 	}
 	switch r := req.(type) {
-	case *kmsg.ShareFetchRequest: // its session ends with the connection
+	case *kmsg.ShareFetchRequest: // a share session ends with the connection
 		if l.hasShareSession = l.hasShareSession || r.ShareSessionEpoch == 0; !l.hasShareSession && r.ShareSessionEpoch > 0 {
 			return errOldSession
 		}
-	case *kmsg.FetchRequest: // its session outlives the connection, so the client gets none
+	case *kmsg.FetchRequest: // a fetch session outlives the connection, so do not let the client open one
 		if r.Version < 7 || hostacl.IsFromReplica(r) {
 			return nil
 		}

@@ -35,7 +35,7 @@ func (c *conn) filterMetadata(k *call.Call, body []byte) error {
 		return t.Topic != nil && c.srv.o.Upstream.Topics().Find([]byte(*t.Topic)) == nil && (c.hostLimits.hides(t.Topic) || c.hostLimits.DeniesCreation(*t.Topic))
 	}
 	req.AllowAutoTopicCreation = (req.AllowAutoTopicCreation || req.Version < 4) && !slices.ContainsFunc(req.Topics, isForbidden)
-	req.Version = max(req.Version, 4) // the first one that can forbid the creation
+	req.Version = max(req.Version, 4) // the first version that can forbid the creation of topics
 	answer, err := c.AskBroker().Ask(req)
 	if err != nil {
 		return err

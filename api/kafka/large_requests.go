@@ -61,11 +61,12 @@ func (m *memory) reserve(ctx context.Context, elements int) (release func(), err
 // largeLogins tracks the unauthenticated clients that have sent a frame of more than smallLoginBytes.
 type largeLogins struct {
 	mu    sync.Mutex
-	sizes map[*conn]int // of the largest frame
+	sizes map[*conn]int // the size of each connection's largest frame
 }
 
-// add reports whether there is room for a frame of n bytes. To make room, it closes the connection with the largest frame.
-// Otherwise a few attackers could use up the room, and lock out all clients whose SASL tokens are long.
+// add reports whether the shared budget has room for c's frame of n bytes. If the budget is exceeded, add closes the connection
+// with the largest frame, which may be c. If it refused the newest frame instead, a few attackers could use up the budget, and
+// lock out all clients whose SASL tokens are long.
 func (l *largeLogins) add(c *conn, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,8 +89,8 @@ func (l *largeLogins) add(c *conn, n int) bool {
 	return largest != c
 }
 
-// gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its array elements. For the result
-// release, see memory.reserve.
+// gatherValid reads a whole request of n bytes, checks its layout, and reserves memory for its array elements. The caller must
+// call release to free that memory, unless release is nil.
 func (c *conn) gatherValid(a *call.API, h *wire.Header, n int) (body []byte, release func(), err error) {
 	b, err := c.gather(a, h, n)
 	if err != nil {

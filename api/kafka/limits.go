@@ -53,7 +53,7 @@ func (l *Limits) defaults() {
 
 // ofAddress returns how many connections a client's address may have.
 func (l *Limits) ofAddress(remote string) int {
-	at, _ := netip.ParseAddrPort(remote) // an address of another network has no exception
+	at, _ := netip.ParseAddrPort(remote) // an address that is not an IP address gets the default limit
 	if n, ok := l.MaxConnectionsOfIP[at.Addr().Unmap().WithZone("")]; ok {
 		return n
 	}

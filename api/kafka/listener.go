@@ -22,9 +22,10 @@ type Listener struct {
 	Advertised string
 	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
-	// MayTakePort is nil unless a sidecar shares its port with its broker. It reports whether the sidecar may listen on the port.
-	// For that, the broker must listen where Dial connects, and the sidecar's listener must be as strict as the broker's. The
-	// sidecar leaves the port free while the broker is down, because the broker may need it at its next start.
+	// MayTakePort is nil unless a sidecar shares its port with its broker. It reports whether the sidecar may listen on the port
+	// now. That requires that the broker listens at the address to which Dial connects, and that the sidecar's listener is as
+	// strict as the broker's. The sidecar leaves the port free while the broker is down, because the broker may need it at its
+	// next start.
 	MayTakePort func() bool
 
 	TLS       *ssl.Stores // nil: connections are not encrypted
@@ -43,7 +44,7 @@ type Listener struct {
 // port is a socket of a listener. A gateway's listener has one for each broker.
 type port struct {
 	listener  *Listener
-	node      int32 // the broker whose clients use it; -1: kcoord's own port
+	node      int32 // the id of the broker that the port stands for; -1: kcoord's own port
 	l         net.Listener
 	gate      *reroute.Gate // nil unless a quorum can move the broker to another gateway
 	dials     dialQueue
@@ -51,7 +52,7 @@ type port struct {
 	versions  atomic.Pointer[kmsg.ApiVersionsResponse] // see shareVersions
 	reachedAt time.Time                                // when followBroker last connected to the broker
 
-	lacksCoordinator atomic.Bool // the broker's own group coordinator did not start in time, so nobody waits for it again
+	lacksCoordinator atomic.Bool // the broker's group coordinator did not start in time, so GroupOperations no longer waits for it
 
-	describedBroker atomic.Int32 // the latest result of describeOwnBroker
+	describedBroker atomic.Int32 // the broker id that last worked in describeOwnBroker
 }

@@ -149,7 +149,7 @@ func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, we
 	c := f.c
 	isLibrdkafka := c.workarounds.ShouldHideFetchError(f.Version)
 	switch {
-	case isLibrdkafka && code == kerr.CoordinatorLoadInProgress.Code: // a closed connection would also lose its heartbeats
+	case isLibrdkafka && code == kerr.CoordinatorLoadInProgress.Code: // stay connected, because closing would also lose the client's heartbeats
 		f.resp = offsets.FailedFetch(f.Version, asked, kerr.RequestTimedOut.Code, f.requeueCode())
 	case isLibrdkafka, f.Version == 1:
 		// Close the connection without a response to this call. The delay lets earlier responses reach the client, and lets the
@@ -157,7 +157,7 @@ func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, we
 		f.discardReply(weight)
 		time.AfterFunc(fetchBackoff, func() { c.close(errFetchAgain) })
 	case f.Version < fetchWithGroupError, f.Version >= fetchWithGroups:
-	case code == kerr.CoordinatorNotAvailable.Code: // that code in a partition ends aiokafka's consumer
+	case code == kerr.CoordinatorNotAvailable.Code: // as a partition's error, this code would stop aiokafka's consumer
 		f.resp = offsets.FailedFetch(f.Version, asked, code, kerr.NotCoordinator.Code)
 	default:
 		f.resp = offsets.FailedFetch(f.Version, asked, code, code)

@@ -93,7 +93,7 @@ func (c *conn) mayForwardOpaque(a *call.API, h *wire.Header) (bool, error) {
 // mustUnderstand reports whether kcoord has to read a request before the broker gets it.
 func mustUnderstand(a *call.API, version int16, clientID []byte) bool {
 	switch a.Key {
-	case kmsg.WriteTxnMarkers: // those of a broker's coordinator do not concern kcoord's groups
+	case kmsg.WriteTxnMarkers: // markers from a broker's own coordinator do not concern kcoord's groups
 		return !bytes.HasSuffix(clientID, []byte(txns.BrokerSenderSuffix))
 	case kmsg.Envelope:
 		return version > a.Max
@@ -104,8 +104,8 @@ func mustUnderstand(a *call.API, version int16, clientID []byte) bool {
 }
 
 // mayActAsBroker reports whether the client has CLUSTER_ACTION. kcoord demands this right for APIs that it does not know, because
-// such an API might write records or change a group. Ordinary clients do not use these APIs, because kcoord never announces them.
-// A client with this right gains no new power through them, because it can already end any transaction.
+// such an API might write records or change a group. A client with this right gains no new power through these APIs, because it
+// can already end any transaction. Ordinary clients do not need them, because kcoord never announces them.
 func (c *conn) mayActAsBroker() (bool, error) {
 	if !c.Authorizes() {
 		return true, nil

@@ -75,7 +75,7 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if err != nil {
 		return err
 	}
-	defer func() { p.End(silent) }() // does nothing if a call will report the end
+	defer func() { p.End(silent) }() // does nothing if the forwarded call has taken over reporting the end
 	if !p.IsRefused() {
 		if err := c.forward(a, h, n, silent, p); err != nil {
 			return err
@@ -103,7 +103,8 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	return nil
 }
 
-// newOrderGuard returns a guard that asks the brokers with kcoord's account, because producers need no right to read.
+// newOrderGuard returns the guard that keeps a producer's first batch from being overtaken. The guard asks the brokers with
+// kcoord's account, because a producer may lack the right to read its topics.
 func (s *Server) newOrderGuard() *firstbatch.Guard {
 	return firstbatch.New(func(ctx context.Context, broker int32, producerID int64, partitions []entity.TopicPartition) firstbatch.Codes {
 		brokers, err := s.followerWitnesses()

@@ -31,7 +31,7 @@ func (p probe) proves(name string, code int16) bool {
 	return slices.Contains(p.proofs, code) || p.refusesEmpty && name == "" && code == kerr.InvalidRequest.Code
 }
 
-// A member and a partition that do not exist.
+// Probes name this member and this partition, which do not exist.
 const (
 	nobody      = "kcoord-access-test"
 	noPartition = math.MaxInt32

@@ -118,7 +118,8 @@ func (s *Session) confirm() error {
 	if err != nil {
 		return err
 	}
-	// This version of Metadata has no top-level error code, so the broker refuses the request with an empty response.
+	// This version of Metadata has no top-level error code. So the broker sends an empty response if the client has not
+	// authenticated.
 	if m := resp.(*kmsg.MetadataResponse); m.ClusterID == nil && len(m.Brokers) == 0 {
 		return errUnfinished
 	}
@@ -216,7 +217,7 @@ func (s *Session) Token(token []byte) ([]byte, error) {
 		return nil, err
 	}
 	answer := resp.(*kmsg.SASLAuthenticateResponse).SASLAuthBytes
-	if len(answer) == 0 && s.mechanism == "GSSAPI" { // its last step has no answer, whereas PLAIN's is empty
+	if len(answer) == 0 && s.mechanism == "GSSAPI" { // GSSAPI's last step has no answer, whereas PLAIN sends an empty one
 		return nil, nil
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...), nil

@@ -64,7 +64,7 @@ type ACL struct {
 	IsDenial  bool
 
 	operation kmsg.ACLOperation
-	addresses netip.Prefix // of Host; not valid for the wildcard
+	addresses netip.Prefix // the addresses that Host matches; not valid if Host is the wildcard
 }
 
 // pattern selects resources.

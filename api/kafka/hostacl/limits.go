@@ -20,15 +20,15 @@ type Client struct {
 	Via       net.Addr      // where kcoord connects to the broker from
 	Broker    access.Broker // the client's own connection
 
-	Versions *kmsg.ApiVersionsResponse // of that broker; nil: the client is refused while the ACLs are unknown
+	Versions *kmsg.ApiVersionsResponse // the broker's API versions; if nil, the client is refused while the ACLs are unknown
 }
 
 // Limits are the rights that a client lacks at its address because of ACLs for hosts. A nil Limits denies nothing.
 type Limits struct {
 	set        *Set
 	addr, via  netip.Addr
-	principals []string       // the client is one of them
-	causes     map[right]*ACL // for each right that the client lacks on some name
+	principals []string       // the client's principal, or the possible ones if isUnnamed
+	causes     map[right]*ACL // for each right that the client lacks on some resource, a responsible ACL
 
 	isUnnamed       bool // the broker does not name the client's principal
 	isOpenByDefault bool // the broker allows everything on resources without ACLs
@@ -63,8 +63,8 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	return l, nil
 }
 
-// askAs reads the ACLs with the client's own rights when kcoord's account could not read them, and returns the client's limits.
-// So an administrator can still connect, and repair kcoord's account.
+// askAs reads the ACLs with the client's own rights, and returns the client's limits. It is the fallback if kcoord's account
+// could not read the ACLs. It lets an administrator connect and repair kcoord's account.
 func (s *Set) askAs(c Client) (*Limits, error) {
 	if c.Versions != nil {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
@@ -80,7 +80,7 @@ func (s *Set) askAs(c Client) (*Limits, error) {
 var ErrUnknown = errors.New("an ACL may refuse the client at its address")
 
 func ipOf(addr net.Addr) netip.Addr {
-	at, _ := netip.ParseAddrPort(addr.String()) // no ACL names an address of another network
+	at, _ := netip.ParseAddrPort(addr.String()) // an address that is not an IP address becomes invalid, and matches no host
 	return at.Addr().Unmap()
 }
 
@@ -97,8 +97,8 @@ func (l *Limits) addCauses(principal string) {
 	}
 }
 
-// probes lists the rights with which kcoord tests for a super user. The right on the cluster comes first, because it is the least
-// likely to have been granted since kcoord read the ACLs.
+// probes lists the rights with which kcoord tests for a super user. A grant that is newer than kcoord's copy of the ACLs would
+// make the test pass wrongly. So the right on the cluster comes first, because such a grant is least likely for it.
 var probes = []struct {
 	right
 	probe access.Right
@@ -172,8 +172,8 @@ func (l *Limits) onName(n need, name string) *ACL {
 	return nil
 }
 
-// onAll returns an ACL because of which the broker could list a resource that the client must not see. It returns nil if there is
-// no such ACL.
+// onAll checks a need whose response may list resources that the request does not name. If the broker could list a resource that
+// the client must not see, onAll returns the responsible ACL. Otherwise it returns nil.
 func (l *Limits) onAll(n need) *ACL {
 	for _, principal := range l.principals {
 		if cause := l.gains(principal, n); cause != nil {

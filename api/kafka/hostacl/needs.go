@@ -9,7 +9,7 @@ import (
 // need is a right that a request needs on the resources that it names.
 type need struct {
 	right
-	orOnCluster kmsg.ACLOperation // this operation on the cluster suffices too; 0: none does
+	orOnCluster kmsg.ACLOperation // an operation on the cluster that suffices in place of the right; 0 if there is none
 	isOnAll     bool              // the response can have resources that the request does not name
 }
 
@@ -137,7 +137,7 @@ func (l *Limits) needsOf(req kmsg.Request) []need {
 			return []need{on(cluster, idempotentWrite), onAll(topic, write).or(idempotentWrite)}
 		}
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		if r.Topology != nil { // the broker creates its internal topics in the client's name
+		if r.Topology != nil { // the broker creates the topology's internal topics with the client's rights
 			return append(slices.Clip(all), on(topic, create).or(create))
 		}
 	}

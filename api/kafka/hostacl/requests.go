@@ -91,7 +91,7 @@ var fields = map[string]kmsg.ACLResourceType{
 func namesIn(req kmsg.Request) *resources {
 	found := &resources{names: map[kmsg.ACLResourceType][]string{}}
 	switch r := req.(type) {
-	case *kmsg.DescribeConfigsRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest: // only some of them concern the cluster
+	case *kmsg.DescribeConfigsRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest: // these need a right on the cluster only for some resources
 		found.walk(reflect.ValueOf(req), "")
 		return found
 	case *kmsg.OffsetFetchRequest:

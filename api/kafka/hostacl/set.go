@@ -23,7 +23,7 @@ type Set struct {
 	all         []*ACL // sorted
 	ofPrincipal map[string][]*ACL
 	byPattern   map[indexKey][]*ACL
-	patterns    map[pattern]bool // also of the ACLs that apply to no address
+	patterns    map[pattern]bool // the patterns of all ACLs, even of those whose host matches no address
 
 	longestPrefix int   // in bytes
 	unknown       error // why the ACLs could not be read, or nil

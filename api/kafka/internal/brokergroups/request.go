@@ -28,7 +28,7 @@ const (
 type request struct {
 	k       *call.Call
 	req     kmsg.Request
-	trial   kmsg.Request // req from an unknown member that does not join; may be nil
+	trial   kmsg.Request // like req, but from an unknown member, so that it cannot join; may be nil
 	kind    kind
 	group   string
 	creates bool // the request creates a missing group
@@ -118,8 +118,8 @@ func (r request) mayBecomeCoordinator() bool {
 	return found.ErrorCode == kerr.CoordinatorNotAvailable.Code || found.ErrorCode == 0 && r.k.Conn.ReachesBroker(found.NodeID)
 }
 
-// askAboutOwnName handles a request that cannot create a group, for a group id that is new or belongs to kcoord. It forwards the
-// request, and answers "not found" if the broker has no coordinator for the id.
+// askAboutOwnName handles a request that cannot create a group, and whose group id is new or belongs to kcoord. It forwards the
+// request. If the broker is not a ready coordinator for the id, the client gets "group not found".
 func (r request) askAboutOwnName() {
 	resp, err := r.forward()
 	switch {
@@ -127,7 +127,7 @@ func (r request) askAboutOwnName() {
 		r.failWith(err)
 	case !r.status(resp).lacksCoordinator():
 		r.k.CompleteWith(resp)
-	case r.k.Conn.IsFollower(): // without a leader, all names seem to be kcoord's
+	case r.k.Conn.IsFollower(): // a follower without a leader takes all groups for kcoord's, so "not found" may be wrong
 		r.failWith(coordinator.ErrNotCoordinator)
 	default:
 		r.fail(r.kind.notFound(r.group))
@@ -161,9 +161,9 @@ func (r request) replaceOwnGroup() {
 	}
 }
 
-// takeBack takes a group over again, after kcoord has given it to the broker for a member's join, and the broker has refused that
-// join. This happens if the trial request could not show the reason for the refusal. The group stays at the broker if another
-// member has made it a streams group in the meantime.
+// takeBack makes kcoord the owner of a group again. It is called when kcoord has given the group to the broker so that a member
+// can join, but the broker has refused the join. The trial request cannot foresee every such refusal. The group stays at the
+// broker if another member has made it a streams group in the meantime.
 func (r request) takeBack(node call.Giver) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
@@ -176,11 +176,12 @@ func (r request) takeBack(node call.Giver) {
 	if err := node.Move(ctx, []string{strings.Clone(r.group)}, take, report); err != nil {
 		r.k.Server.Log.Warn().Err(err).Str("group", r.group).Msg("the broker has refused a member of a group that was given back for it: run kcoord groups take")
 	}
-	r.k.Recheck(call.OfGroup(r.group, "").Name) // a deleted group has left nothing to take
+	r.k.Recheck(call.OfGroup(r.group, "").Name) // if the group was deleted, Move takes nothing, so end the broker's claim
 }
 
-// mayReplace reports whether Kafka would let the request create its group in place of the one that kcoord owns under this id. A
-// deleted group still belongs to kcoord until the copy of its offsets at the broker is deleted too.
+// mayReplace reports whether the request may create its group, although kcoord owns the group id. As in Kafka, a streams group
+// may replace an empty classic group, and any group may replace a deleted one. kcoord still owns the id of a deleted group until
+// the copy of its offsets at the broker is deleted too.
 func (r request) mayReplace(ctx context.Context) (bool, error) {
 	classic, err := ask[*kmsg.DescribeGroupsResponseGroup](ctx, r.k, group.Describe{Group: r.group})
 	if err != nil {

@@ -17,9 +17,9 @@ type API struct {
 	Handle Handler
 	// Pipelined: the connection's next request does not wait for the response.
 	Pipelined bool
-	// SurvivesTake applies when kcoord finishes taking over a group while the broker is still handling the forwarded request.
-	// With this flag, kcoord then handles the request itself. Without it, kcoord answers NOT_COORDINATOR, and clients back off
-	// after that error. All requests of a stable classic group have this flag.
+	// SurvivesTake matters if kcoord takes over a group while the broker is still handling a forwarded request for it. With this
+	// flag, kcoord then handles the request itself. Without it, kcoord answers NOT_COORDINATOR, which makes clients back off. The
+	// flag is set for all APIs that the members of a stable classic group use.
 	SurvivesTake bool
 	// IsForCoordinator: clients send the request to the coordinator of its group or transactional id.
 	IsForCoordinator bool

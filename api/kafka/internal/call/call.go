@@ -50,7 +50,7 @@ type ConsumerHeartbeat struct {
 	Request  kmsg.ConsumerGroupHeartbeatRequest
 	Settings group.ConsumerSettings
 	Reply    group.ConsumerReply
-	Groups   Groups // the coordinator that has got the request
+	Groups   Groups // the coordinator to which the request was sent
 }
 
 // CompleteWith completes a call with a response for which the coordinator is not needed.

@@ -57,8 +57,8 @@ func (k *Call) PassThrough(q Question, req kmsg.Request, fail ResponseFunc) bool
 // Pass calls forward if the broker owns the group or transactional id, and returns the result. It returns false if kcoord is the
 // owner. It does not complete the call.
 //
-// If the broker refuses the request, it has no lasting effect at kcoord. kcoord does not record the sender as a member. And if
-// the Question has assigned the id to the broker (see Question.Claim), that assignment ends.
+// A request that the broker refuses has no lasting effect at kcoord. kcoord does not record the sender as a member. And if
+// q.Claim has made the broker the owner of the id, Pass ends that claim.
 func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, isPassed bool) {
 	if k.Conn.Owns(q.Name) {
 		return Part{}, false
@@ -106,8 +106,9 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })
 }
 
-// passAll is like PassAll, which checks the owners before and after the broker's response. Here forward gets two more arguments:
-// before has the answers of the first check, and again has the questions for the second check, which forward may change.
+// passAll is like PassAll, but passes two more arguments to forward. Both functions check the owners before and after the
+// broker's response. The argument before has the answers of the first check. The argument again has the questions for the second
+// check, and forward may change them.
 func (k *Call) passAll(questions []Question, forward func(names []string, again []Question, before []ownership.Answer) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question
@@ -120,7 +121,7 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 		case v.Owner == ownership.Nobody:
 			passed[q.ID] = coordinator.ErrNotCoordinator // clients look for the coordinator again
 		case v.Owner == ownership.Broker:
-			passed[q.ID], q.Claim, q.Passage = nil, false, nil // a second claim would hide a move
+			passed[q.ID], q.Claim, q.Passage = nil, false, nil // if the second check claimed the id again, it would miss a change of the owner
 			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.ID)
 		}
 	}

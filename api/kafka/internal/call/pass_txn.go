@@ -20,7 +20,7 @@ func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
 // answer the request itself instead of forwarding it. In that case, passage.IsAnswered is true, and passage contains the answer.
 func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)) (p Part, passage txn.Passage, isPassed bool) {
 	p, isPassed = k.Pass(OfTxn(pass.TransactionalID), func() (kmsg.Response, error) {
-		if !k.May(access.TxnWrite, pass.TransactionalID) { // a Pass changes the state of moves
+		if !k.May(access.TxnWrite, pass.TransactionalID) { // check the right first, because a txn.Pass changes the shard's state
 			return nil, access.TxnWrite.Denial()
 		}
 		resp, err := k.AwaitTxn(pass)

@@ -10,7 +10,7 @@ type Verdict int8
 
 // The verdicts.
 const (
-	Undecided Verdict = iota // the request has not reached a coordinator, or belongs to another API
+	Undecided Verdict = iota // the request has not reached a coordinator, or VerdictOf does not know its API
 	Accepted
 	Refused
 )
@@ -79,7 +79,7 @@ func verdictOfCodes(codes ...int16) Verdict {
 	v := Refused
 	for _, code := range codes {
 		switch {
-		case code == 0, code == kerr.RebalanceInProgress.Code: // the coordinator checks the member first
+		case code == 0, code == kerr.RebalanceInProgress.Code: // the coordinator reports a rebalance only after it has accepted the member
 			return Accepted
 		case IsCoordinatorError(code):
 			v = Undecided

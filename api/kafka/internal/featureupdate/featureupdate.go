@@ -91,12 +91,12 @@ func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*
 	result := resp.(*kmsg.UpdateFeaturesResponse)
 	if code, _ := errorOf(result); code != 0 {
 		if isRefusal(code) {
-			_, _ = h.Guard.Do(ctx, features.Call{Step: features.Cancel, Request: r, Timeout: until(90)}) // otherwise the request expires
+			_, _ = h.Guard.Do(ctx, features.Call{Step: features.Cancel, Request: r, Timeout: until(90)}) // if this fails, the pending request times out
 		}
 		return failAll(result), nil
 	}
 
-	// If this call fails, the next leader of the quorum performs the step Follow. So the error can be ignored.
+	// Ignore the error. If this call fails, the quorum's next leader performs the step features.Follow.
 	refusal, _ := h.Guard.Do(ctx, features.Call{Step: features.Follow, Request: r, Timeout: until(85)})
 	ctx, cancel := context.WithTimeout(ctx, min(until(90), maxShowWait))
 	defer cancel()

@@ -31,8 +31,8 @@ const (
 	// awaitFor is how long the Guard expects the retry of a batch that was not written. The wait is limited because the retry may
 	// have reached the broker by another route.
 	awaitFor = time.Minute
-	// delayFor is how long the Guard expects the retry of an unwritten batch if it cannot ask the broker about that batch.
-	// Otherwise awaitFor applies.
+	// delayFor replaces awaitFor if the broker does not answer the Guard's question about the producer. The Guard then holds back
+	// later batches only for this long.
 	delayFor = 5 * time.Second
 	// trustFor is how long after a successful write the Guard assumes that the partition still knows the producer. The limit
 	// applies only to transaction version 1. In that version, a partition can forget a producer that still uses its epoch.
@@ -42,27 +42,29 @@ const (
 	askTimeout     = 2 * time.Second
 )
 
-// Write has the transactional batches of one Produce.
+// Write describes the transactional batches of one Produce.
 type Write struct {
 	TransactionalID string
 	Producer        txn.Producer
 	IsVersion2      bool
-	Sequences       map[entity.TopicPartition]int32 // of each batch's first record
+	Sequences       map[entity.TopicPartition]int32 // the sequence number of each batch's first record
 }
 
 // Codes maps partitions to error codes.
 type Codes = map[entity.TopicPartition]int16
 
-// Ask is cluster.FindProducer for one cluster.
+// Ask asks a broker whether some partitions know a producer. In the result, the code 0 means yes, UNKNOWN_PRODUCER_ID means no,
+// and a missing partition means that there was no answer. See FindProducer in package cluster.
 type Ask func(ctx context.Context, broker int32, producerID int64, partitions []entity.TopicPartition) Codes
 
-// Guard serves all connections of a node. It is safe for concurrent use.
+// Guard refuses or delays the batches that would overtake a producer's first batch. One Guard serves all connections of a node.
+// It is safe for concurrent use.
 type Guard struct {
 	ask  Ask
 	seed maphash.Seed
 
 	mu            sync.Mutex
-	recent, older map[uint64]first // by hash, because clients choose the lengths of names
+	recent, older map[uint64]first // keyed by a hash, so that clients cannot fill the memory with long names
 }
 
 // first describes the batch with the lowest sequence number that a producer has sent to a partition in its latest epoch.
@@ -99,7 +101,7 @@ func (g *Guard) Check(ctx context.Context, broker int32, w Write, awaitEarlier f
 	for _, p := range doubtful {
 		f, isSeen := g.find(w, p)
 		switch answer, isAnswered := answers[p]; {
-		case isSeen && f.isWritten: // through another connection
+		case isSeen && f.isWritten: // another connection has written a batch meanwhile
 		case !isAnswered:
 			if isSeen && f.sequence < w.Sequences[p] && time.Since(f.at) < delayFor {
 				codes[p] = kerr.CoordinatorNotAvailable.Code

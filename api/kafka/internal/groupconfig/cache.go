@@ -44,8 +44,8 @@ type Cache struct {
 	entries   map[string]*entry
 	bytes     int
 	stale     []*entry            // the queue of refreshes
-	awaited   map[*entry]struct{} // the groups of the next request that heartbeats wait for
-	fetched   chan struct{}       // closed after that request
+	awaited   map[*entry]struct{} // the groups that heartbeats wait for; the next request reads their settings
+	fetched   chan struct{}       // closed when the request for the groups in awaited has ended
 	isFailing bool                // the latest request has failed, so heartbeats do not wait
 
 	hasWarned bool // used only by Run

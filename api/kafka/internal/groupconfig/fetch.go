@@ -17,7 +17,7 @@ type Broker interface {
 	Close()
 }
 
-// Refreshes that no heartbeat waits for are limited to 1,000 groups a second.
+// These constants limit the background refreshes to 1,000 groups a second. The limit does not apply if a heartbeat is waiting.
 const (
 	batchSize  = 250
 	batchPause = 250 * time.Millisecond
@@ -100,7 +100,8 @@ func (c *Cache) fetch(ctx context.Context, entries []*entry) bool {
 	return true
 }
 
-// update stores the answer to a request that was sent at the given time. After an error, the settings stay as they are.
+// update stores the broker's answer for the group. asked is when the request was sent. After an error, the settings stay as they
+// are.
 func (e *entry) update(r *kmsg.DescribeConfigsResponseResource, asked time.Time) {
 	age := maxAge
 	switch r.ErrorCode {

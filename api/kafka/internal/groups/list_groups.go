@@ -70,7 +70,7 @@ func listGroupsResponse(unlisted func(string) bool) func(*call.Call, group.Respo
 			shards = append(shards, r.([]kmsg.ListGroupsResponseGroup))
 		}
 		out.Groups = slices.Concat(shards...)
-		// A damaged log may contain a name that is too long. It must not make the response unreadable.
+		// A damaged log may contain a group id that is too long to encode. Leave it out, so that the response stays readable.
 		out.Groups = slices.DeleteFunc(out.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return len(g.Group) > math.MaxInt16 || unlisted(g.Group) })
 		return out
 	}

@@ -26,10 +26,10 @@ type Cache struct {
 type cacheEntry struct {
 	topicPartition
 	cache   *Cache
-	topicID [16]byte // from before the batches were fetched; zero if the broker has reported none
+	topicID [16]byte // looked up before the batches were fetched; zero if the broker has reported none
 
 	batches     []byte
-	from, end   int64 // the batches have all records from the first of these offsets to before the second
+	from, end   int64 // the batches contain all records with offsets in [from, end)
 	leaderEpoch int32 // of the last batch
 	fetched     time.Time
 }

@@ -78,7 +78,7 @@ func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 		}
 		next, wait = behind(order), 0
 		if len(next) == 0 && f.hasNoNews() && time.Now().Before(deadline) {
-			next, wait = order, time.Until(deadline) // otherwise the client would fetch a final marker in a busy loop
+			next, wait = order, time.Until(deadline) // wait for records, or the client would poll in a busy loop if the log ends with a marker
 		}
 	}
 	return f.response(), nil //nolint:nilerr // without more memory, the client gets the messages so far
@@ -162,8 +162,8 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 	return progressed, outgrown
 }
 
-// maxGrowth is the expected upper limit for the size of the converted message sets, as a multiple of the size of the broker's
-// response. Only decompressed records can grow more. See errOutgrown.
+// maxGrowth is the factor by which the conversion to message sets may enlarge the broker's response. Only compressed records can
+// grow more: see errOutgrown.
 const maxGrowth = 5
 
 func (f *fetch) request(partitions []*fetchPartition, wait time.Duration, minLimit int) *kmsg.FetchRequest {
@@ -217,7 +217,7 @@ func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) (
 	f.convert(func() { set, p.offset, err = recordbatch.DownConvert(nil, from.RecordBatches, to) })
 	p.done = len(set) > 0 || err != nil
 	if len(set) == 0 {
-		if err != nil { // if messages precede a bad batch, the client's next request reports the error
+		if err != nil { // report a bad batch only if no messages precede it; otherwise the next fetch reports it
 			p.result.ErrorCode = f.refuse(p.topicPartition, err)
 		}
 		return p.offset, nil
@@ -230,7 +230,7 @@ func (f *fetch) add(p *fetchPartition, from *kmsg.FetchResponseTopicPartition) (
 		}
 		return to.From, err
 	}
-	p.result.RecordBatches = bytes.Clone(set) // the rest of the array is not reserved
+	p.result.RecordBatches = bytes.Clone(set) // drop set's spare capacity, for which no memory is reserved
 	f.size += len(set)
 	return offsetAfter(set, to.From), nil
 }
@@ -249,7 +249,7 @@ func (f *fetch) cut(p *fetchPartition, set []byte) []byte {
 	case f.old.Version >= firstWithMaxBytes && f.size == 0:
 		return set[:first]
 	case f.old.Version >= firstWithMaxBytes, f.isFull && f.size > 0:
-		return set[:0] // the partition gets its turn in a later response
+		return set[:0] // a later response delivers this partition's messages
 	}
 	return set[:min(first, p.maxBytes)] // the beginning of a message tells the client to raise its limit
 }
@@ -262,7 +262,7 @@ func (f *fetch) response() *kmsg.FetchResponse {
 		return resp
 	}
 	for _, p := range f.partitions {
-		if !p.answered { // only other partitions were cached
+		if !p.answered { // the cache has answered other partitions, but the broker has not answered this one
 			p.result = kmsg.FetchResponseTopicPartition{Partition: p.partition, HighWatermark: -1, RecordBatches: []byte{}}
 		}
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != p.topic {

@@ -109,7 +109,7 @@ func (f *fetch) addCached(order []*fetchPartition) (left []*fetchPartition, err 
 		if _, err := f.add(p, result); err != nil {
 			return nil, err
 		}
-		if p.result.ErrorCode != 0 { // the batch may have been damaged on its way
+		if p.result.ErrorCode != 0 { // evict the entry, because the batch may have been damaged in transit
 			f.caches.remove(f.Cache, p.topicPartition)
 		}
 		if !p.done {
@@ -119,8 +119,9 @@ func (f *fetch) addCached(order []*fetchPartition) (left []*fetchPartition, err 
 	return left, nil
 }
 
-// probe returns a Fetch request for the cached partitions that yields no records. The request claims that the client has read
-// beyond the end of a leader epoch, so the broker answers with the offset at which this epoch ends (KIP-595).
+// probe returns a Fetch request that validates the cached partitions without fetching records. The request claims that the client
+// has read beyond the end of the cached batches' leader epoch. So the broker answers only with the offset at which this epoch
+// ends (KIP-595).
 func (f *fetch) probe(partitions []*fetchPartition) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.SessionEpoch = ProbeVersion, -1, -1
@@ -149,9 +150,9 @@ func (f *fetch) confirm(p *fetchPartition, e *cacheEntry, result *kmsg.FetchResp
 	return false
 }
 
-// keep caches the complete batches of the argument records, starting with the batch that contains the offset from. It caches
-// nothing if these batches are only a small part of the data. Fetching them again then costs less than validating the cache entry
-// and sending a separate response.
+// keep caches the batches in records that the client has not read yet: the batch that contains the offset from, and the complete
+// batches after it. It caches nothing if they need half of cacheBytes or more, or if they are only a small part of records.
+// Fetching a small part again costs less than validating the cache entry and sending a separate response.
 func (f *fetch) keep(p *fetchPartition, records []byte, from int64) {
 	if !f.usesCache() || len(records) == 0 || p.result.ErrorCode != 0 {
 		return

@@ -120,7 +120,7 @@ func (r offsetResults) list(tp topicPartition, timestamp int64) ([]int64, int16)
 	case found.Offset == start && found.Timestamp > timestamp: // all records are newer
 		return nil, 0
 	case found.Offset == r[offsetQuery{tp, anyTime}].Offset && timestamp < time.Now().UnixMilli():
-		found.Offset = start // the search has passed only records without a timestamp, and they may be newer
+		found.Offset = start // all earlier records lack a timestamp, so they may be newer than the requested time
 	case found.Offset < 0: // all records are older
 		found = r[offsetQuery{tp, latest}]
 	}

@@ -34,8 +34,8 @@ const (
 // MaxWriteTime is how long a client may take to read a translated response.
 const MaxWriteTime = time.Minute
 
-// errOutgrown means that converted records need more memory than was reserved, and that it is not available now.
-// Waiting for it while holding memory could deadlock, so the translation frees everything and starts again.
+// errOutgrown means that converted records need more memory than was reserved, and that no more is available now. Waiting for
+// more while holding memory could deadlock, so the translation frees its memory and starts again.
 var errOutgrown = errors.New("converted records exceed the reserved memory")
 
 // pool is a memory budget of totalBytes.

@@ -86,7 +86,7 @@ func (t *translation) produceSilently(req *kmsg.ProduceRequest, results produceR
 func (t *translation) upConvert(old *kmsg.ProduceRequest) (*kmsg.ProduceRequest, produceResults, error) {
 	sets, size := messageSets(old)
 	size += len(sets) * recordbatch.HeaderSize
-	if err := t.memory.resize(t.ctx, max(2*size, t.memory.wanted)); err != nil { // the batches, and their copies in the frame
+	if err := t.memory.resize(t.ctx, max(2*size, t.memory.wanted)); err != nil { // twice the size: the batches, and their copies in the frame
 		return nil, nil, err
 	}
 	req := &kmsg.ProduceRequest{Version: t.Current, Acks: old.Acks, TimeoutMillis: old.TimeoutMillis}

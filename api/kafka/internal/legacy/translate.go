@@ -71,7 +71,7 @@ func (tr *Translator) Translate(ctx context.Context, r Request, send func(kmsg.R
 	defer t.memory.tryResize(0)
 	version := r.GetVersion()
 	resp, err := t.run()
-	for errors.Is(err, errOutgrown) { // nothing has been written to the log yet
+	for errors.Is(err, errOutgrown) { // safe to repeat: no records have been sent to the broker yet
 		t.memory.tryResize(0)
 		resp, err = t.run()
 	}

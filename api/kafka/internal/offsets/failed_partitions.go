@@ -2,8 +2,8 @@ package offsets
 
 import "slices"
 
-// failure is a partition that kcoord refuses without asking the coordinator. If the field empty is set, the failure is
-// a topic without partitions.
+// failure is a partition that kcoord refuses without asking the coordinator. If empty is true, the failure stands for a topic
+// that the request lists without partitions.
 type failure struct {
 	topic     string
 	id        [16]byte

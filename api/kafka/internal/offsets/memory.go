@@ -26,7 +26,7 @@ func withMemory(c *call.Call) *offsetCall {
 // Clear prepares the memory for the next request.
 func (k *offsetCall) Clear() {
 	k.commit.reset()
-	if k.usesFetch { // the large frame of reset would grow the stack of each commit's writer
+	if k.usesFetch { // skip the call for commits: its large stack frame would grow the writer goroutine's stack
 		k.fetch.reset()
 		k.usesFetch = false
 	}

@@ -99,9 +99,9 @@ func (k *offsetCall) removeRefusedTopics() {
 	m.request.Topics = m.request.Topics[:kept]
 }
 
-// lookUpTopics asks the broker for topics and partitions that the local view does not contain, because they may be new. If the
-// broker does not answer, lookUpTopics returns an error code that makes clients retry. The code applies to the topics and
-// partitions that are still unknown.
+// lookUpTopics asks the broker for the topics and partitions that are missing from kcoord's cached metadata, because they may be
+// new. If the broker does not answer, lookUpTopics returns an error code that makes clients retry. The code applies to the topics
+// and partitions that are still unknown.
 func (k *offsetCall) lookUpTopics() int16 {
 	if k.Conn.IsFollower() {
 		return kerr.NotCoordinator.Code

@@ -16,13 +16,13 @@ type commitMemory struct {
 	partitions      []kmsg.OffsetCommitRequestTopicPartition // the partitions of all topics
 	metadata        []byte                                   // the metadata of all partitions
 	metadataStrings []string                                 // the same metadata as strings, without a copy
-	knownTopics     []*upstream.Topic                        // the topics in the local view; nil: not found
+	knownTopics     []*upstream.Topic                        // each topic's entry in kcoord's cached metadata; nil: not found
 	failures        []failure                                // partitions that were refused without asking the group
 }
 
 const (
-	// smallRequest is the largest number of partitions for which a call keeps memory for its next request. Larger memory goes to
-	// a pool that all calls share.
+	// smallRequest limits the decoding memory that a call keeps for its next request, in partitions. Memory for more partitions
+	// goes to a pool that all calls share.
 	smallRequest = 1024
 	// largestReused is the largest number of partitions for which memory is used again. Larger memory is left to the garbage
 	// collector.
@@ -82,9 +82,9 @@ func (m *commitMemory) keepMetadata(b []byte) string {
 	return unsafe.String(&m.metadata[start], len(b))
 }
 
-// decodeCommit reads the request into k.commit. The result does not point into the connection's read buffer, which the
-// next request overwrites. Strings come from the local view of topics, from the connection's previous request, or from
-// commitMemory.metadata. The group copies metadata that it keeps.
+// decodeCommit reads the request into k.commit. The result does not point into the connection's read buffer, which the next
+// request overwrites. Its strings come from kcoord's cache of topics, from the connection's previous request, or from
+// commitMemory.metadata. The group copies any offset metadata that it keeps.
 func (k *offsetCall) decodeCommit(body []byte) error {
 	m, recent, v := &k.commit, k.Conn.Recent(), k.Version
 	m.grow(len(body))

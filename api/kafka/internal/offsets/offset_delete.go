@@ -52,8 +52,8 @@ func offsetDeleteError(k *call.Call, _ group.Response, err error) kmsg.Response 
 	return out
 }
 
-// removeRefusedDeletions removes partitions that the client may not read, or that the broker does not have. If the
-// broker could not be asked, it removes those that the local view does not have.
+// removeRefusedDeletions removes partitions that the client may not read, or that the broker does not have. If the broker could
+// not be asked, it removes those that are missing from kcoord's cached metadata.
 func removeRefusedDeletions(k *call.Call, req *kmsg.OffsetDeleteRequest) (failures []failure) {
 	view := k.Server.Topics
 	var names []string

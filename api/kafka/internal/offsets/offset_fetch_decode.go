@@ -19,7 +19,7 @@ type fetchMemory struct {
 	requireStable bool
 
 	refused  map[int][]kmsg.OffsetFetchResponseGroupTopic // by group: denied topics and unknown ids, with their errors
-	answered map[int]call.Part                            // by group: the answer of a group whose shard is not asked
+	answered map[int]call.Part                            // by group: an answer that does not come from the group's shard
 
 	response      kmsg.OffsetFetchResponse
 	groupMemory   group.FetchMemory    // for the reply of a single group

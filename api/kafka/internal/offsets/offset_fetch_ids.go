@@ -68,7 +68,7 @@ func (k *offsetCall) addTopicIDs(g *kmsg.OffsetFetchResponseGroup) {
 }
 
 // responseTopicID returns the id of a topic in a group's reply. Normally the reply repeats the id from the request. A request for
-// all offsets contains no ids, so in that case the id comes from the local view of topics.
+// all offsets contains no ids, so in that case the id comes from kcoord's cached metadata.
 func responseTopicID(view *upstream.Topics, t *kmsg.OffsetFetchResponseGroupTopic) [16]byte {
 	if t.TopicID != ([16]byte{}) {
 		return t.TopicID

@@ -20,9 +20,11 @@ const (
 	firstWithGroups = 8
 )
 
-// forward sends a request to the broker that coordinates the group. Clients send version 0 to any broker, and do not recover from
-// NOT_COORDINATOR. So kcoord sends version 0 to the coordinator with its own account, and the handler must check the client's
-// rights first. If the account may not describe the group, forward falls back to the client's own connection.
+// forward sends a request to the broker that coordinates the group, normally over the client's own connection.
+//
+// Version 0 is the exception: clients send it to any broker, and do not recover from NOT_COORDINATOR. So kcoord sends it to the
+// coordinator with kcoord's account, and the handler must check the client's rights first. If that account may not describe the
+// group, forward falls back to the client's own connection.
 func (k *offsetCall) forward(group string, req kmsg.Request) (kmsg.Response, error) {
 	if k.Version > 0 {
 		return k.Forward(req)
@@ -62,7 +64,7 @@ func (k *offsetCall) passCommit() bool {
 		}
 		return k.forward(req.Group, req)
 	})
-	req.Version = k.Version // forward may have set the broker's
+	req.Version = k.Version // forward may have changed it to the broker's version
 	if isPassed {
 		k.Respond = offsetCommitResponse
 		k.Complete(p.Resp, p.Err)

@@ -44,7 +44,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 		return txnOffsetCommitResponse(k, req, failures, resp, err)
 	}
 	ofID, ofGroup, isGuarded := txnCommitOwners(k, req)
-	needsCheck := isGuarded && (req.MemberID == "" || req.Generation < 0) // the broker checks a member itself
+	needsCheck := isGuarded && (req.MemberID == "" || req.Generation < 0) // if the commit names a member, the broker checks it
 	switch {
 	case ofID == ownership.Nobody || ofGroup == ownership.Nobody:
 		k.Complete(nil, coordinator.ErrNotCoordinator)
@@ -59,7 +59,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	failures = removeRefusedTxnTopics(k, req)
 	if len(req.Topics) == 0 {
 		if ofID == ownership.Broker && ofGroup == ownership.Broker {
-			k.Recheck(call.OfGroup(req.Group, "").Name) // the request may have claimed the group
+			k.Recheck(call.OfGroup(req.Group, "").Name) // txnCommitOwners may have claimed the group for the broker
 		}
 		k.Complete(kmsg.NewPtrTxnOffsetCommitResponse(), nil)
 		return nil
@@ -166,7 +166,7 @@ func txnOffsetCommitResponse(k *call.Call, req *kmsg.TxnOffsetCommitRequest, fai
 	for i := range out.Topics {
 		t := &out.Topics[i]
 		t.TopicID = ids[t.Topic]
-		if err != nil { // after a denial, the names of the ids are unknown
+		if err != nil { // after a denial, the topics may have no names, so match them by position
 			t.TopicID = req.Topics[i].TopicID
 		}
 		for j := range t.Partitions {

@@ -27,8 +27,8 @@ import (
 // own coordinator to add the group to the transaction.
 const lastWithoutAdding = 4
 
-// txnCommitOwners returns whether kcoord or the broker owns the transactional id and the group. isGuarded means that kcoord's
-// member check applies to the group although the broker owns it.
+// txnCommitOwners returns the owner (kcoord or the broker) of the transactional id, and the owner of the group. isGuarded means
+// that kcoord's member check applies to the group although the broker owns it.
 func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner, isGuarded bool) {
 	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, "")
 	if k.Conn.Owns(id.Name) && k.Conn.Owns(g.Name) {
@@ -116,8 +116,9 @@ func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Act
 	return nil
 }
 
-// makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID if kcoord removed the member when it
-// gave the group back to the broker. A client can build its commit before it joins the broker's group, and send it afterwards.
+// makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID, so that the producer can abort. It
+// does so only if kcoord removed the member when it gave the group back to the broker. The client may have built its commit with
+// that old member id, and sent it after it had joined the broker's group.
 func makeAbortableIfDrained(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp any) error {
 	fenced := fencedPartitions(resp)
 	if fenced == nil {
@@ -202,7 +203,7 @@ func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.B
 	if verdict.Counted {
 		defer func() {
 			end := txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: !isAnswered}
-			k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // after a failure, the next term assumes that it is unanswered
+			k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // if this fails, the next leader assumes that the commit is unanswered
 		}()
 	}
 	if err := check(); err != nil {
@@ -225,6 +226,6 @@ func noteZombie(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp kmsg.Respon
 	member := txn.RefusedMember{Group: req.Group, ID: req.MemberID, Generation: req.Generation, Code: r.Topics[0].Partitions[0].ErrorCode}
 	if member.IsStale() {
 		refused := txn.OffsetsRefused{Client: k.Conn.TxnSender(), TransactionalID: req.TransactionalID, Member: member}
-		k.Conn.Transactions().Txn(refused, func(txn.Response, error) {}) // only kcoord txns explain needs it
+		k.Conn.Transactions().Txn(refused, func(txn.Response, error) {}) // ignore errors: only "kcoord txns explain" needs the event
 	}
 }

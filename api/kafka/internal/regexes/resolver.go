@@ -26,7 +26,8 @@ import (
 const (
 	// maxJobs limits the jobs of each queue.
 	maxJobs = 1024
-	// maxRunning and maxSlowRunning limit the jobs that take turns at matching, each with a compiled expression in memory.
+	// maxRunning and maxSlowRunning limit how many ordinary and slow jobs run at the same time. Each running job keeps a compiled
+	// expression in memory.
 	maxRunning, maxSlowRunning = 32, 4
 	// timeSlice is how long a job matches names before it lets other jobs use the processor.
 	timeSlice = 5 * time.Millisecond
@@ -47,7 +48,7 @@ var (
 	errTooMany = errors.New("the expressions that are being resolved match too many topics")
 )
 
-// Topics is an *upstream.Topics.
+// Topics provides the catalog of the cluster's topics. *upstream.Topics implements it.
 type Topics interface {
 	Catalog() *group.Catalog
 	RefreshCatalog(context.Context)

@@ -56,7 +56,7 @@ type listedTxn = kmsg.ListTransactionsResponseTransactionState
 // filter itself.
 func listAtBroker(k *call.Call, req *kmsg.ListTransactionsRequest, list txn.List) ([]listedTxn, int16, error) {
 	resp, err := k.Forward(req)
-	if errors.Is(err, kerr.UnsupportedVersion) { // such a broker shows its ids to no client
+	if errors.Is(err, kerr.UnsupportedVersion) { // a broker without this API lists its ids to no client
 		return nil, 0, nil
 	} else if err != nil {
 		return nil, 0, err

@@ -68,7 +68,7 @@ func writeGroupMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest, codes map
 			for _, p := range t.Partitions {
 				switch {
 				case t.Topic != txn.OffsetsTopic || p < 0 || p >= k.Server.OffsetsPartitions:
-				case m.ProducerID < 0 || m.ProducerEpoch < 0: // no record can contain these
+				case m.ProducerID < 0 || m.ProducerEpoch < 0: // no record can have a negative producer id or epoch
 					codes[markerKey{m.ProducerID, t.Topic, p}] = kerr.UnknownServerError.Code
 				default:
 					marker := m
@@ -173,7 +173,7 @@ func writeTxnMarkersResponse(k *call.Call, req *kmsg.WriteTxnMarkersRequest, cod
 type markersResponse struct {
 	out     *kmsg.WriteTxnMarkersResponse
 	markers map[int64]int
-	topics  map[markerKey]int // by producer and topic
+	topics  map[markerKey]int // each topic's index within its marker, by producer and topic
 }
 
 // topic returns a producer's topic. It adds the topic if the response does not contain it.

@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// franz-go takes only the node id from a FindCoordinator response (a lookup), and the address from its cached Metadata. If that
-// address is dead, it repeats the lookup for 30 s, and then fails the transaction. It refreshes its Metadata at once only for an
-// id that it does not know. So if a broker has a new address, kcoord answers a repeated lookup with an alias: a made-up node id.
+// If a broker has a new address, kcoord answers franz-go's repeated FindCoordinator request (a lookup) with an alias: a made-up
+// node id. The reason is that franz-go takes only the node id from the response, and the address from its cached Metadata. If
+// that address is dead, it repeats the lookup for 30 s, and then fails the transaction. Only an unknown node id makes it refresh
+// its Metadata at once.
+//
 // The alias is the same at all gateways, and leads to the leader's own port. That port connects to the broker if the client names
 // the alias in ApiVersions. An older franz-go may get NOT_COORDINATOR there, and its next lookup leads to the new address.
 //
-// franz-go also fails if a lookup finds no coordinator just after another lookup has tried a dead address. So the refreshed
-// Metadata should list the alias. The client sends lookups and Metadata to random gateways, and each gateway lists the alias if
-// the client has just looked up that broker there. A gateway that has seen no such lookup does not list it, so the client can
-// still fail. If gateways listed the alias to all clients, admin tools would show one more broker for minutes after each restart
-// of a gateway.
+// The refreshed Metadata should list the alias, because franz-go also fails if a lookup finds no coordinator just after another
+// lookup has tried a dead address. But a gateway lists the alias only to a client that has just looked up that broker there. If
+// gateways listed it to all clients, admin tools would show one more broker for minutes after each restart of a gateway. The
+// client sends lookups and Metadata to random gateways, so it may miss the alias and still fail.
 
 // UnlistedID is a node id that no Metadata response has.
 const UnlistedID = 999_999_999
@@ -69,10 +70,10 @@ func (c *Conn) hash(host string, l Lookup) uint64 {
 	return maphash.Comparable(idSeed, clientLookup{host, c.client.Load(), l})
 }
 
-// ShouldNameAlias reports whether to apply the workaround RefuseLookup to franz-go, by answering a lookup with an alias. host is
-// the client's host, and movedAt is when the coordinator's address last changed.
+// ShouldNameAlias reports whether to answer a lookup of franz-go with an alias (the workaround RefuseLookup). host is the
+// client's host, and movedAt is when the coordinator's address last changed.
 //
-// Only a repeated lookup gets an alias, and only once for each connection and change of the address. A lookup at a bootstrap
+// Only a repeated lookup gets an alias. A connection gets at most one after each change of the address. A lookup at a bootstrap
 // address never gets one, because its client may be new.
 func (c *Conn) ShouldNameAlias(now time.Time, host string, l Lookup, movedAt time.Time) bool {
 	if !c.hasAny(isFranz) {

@@ -38,8 +38,8 @@ func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
 	if !c.MayBeLibrdkafka() {
 		return false
 	}
-	// The code below recognizes a stuck client by repeated lookups on one connection. That fails for a producer, because its
-	// lookups are rare and go to different gateways.
+	// Refuse a producer's first lookup after a node has left. The check for repeated lookups below cannot recognize a stuck
+	// producer, because its lookups are rare and go to different gateways.
 	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markHelped(maphash.Comparable(idSeed, l)) {
 		return c.server.use(RefuseLookup)
 	}

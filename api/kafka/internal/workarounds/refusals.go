@@ -17,7 +17,7 @@ const (
 
 // refusals tracks the error responses that this node has sent on a connection since the node's role last changed.
 type refusals struct {
-	hasRedirect, hasRefusal atomic.Bool // since the latest decision
+	hasRedirect, hasRefusal atomic.Bool // set by NoteError, and cleared by ShouldCloseMisdirected and ShouldCloseLeaderless
 
 	redirects int
 	since     time.Time

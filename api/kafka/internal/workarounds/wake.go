@@ -13,13 +13,14 @@ import (
 // A producer of librdkafka can hang after AddOffsetsToTxn. It looks for its group's coordinator again whenever one of its
 // connections ends, so kcoord wakes it by closing a connection.
 //
-// A silent producer may merely be slow, because its TxnOffsetCommit may have gone to another node. Reconnecting does not harm its
-// transaction, but librdkafka logs it. So silence causes at most one wake-up for each producer and change of the cluster.
+// A producer that seems silent may merely be slow, or may have sent its TxnOffsetCommit to another node. Reconnecting does not
+// harm its transaction, but librdkafka logs it. So kcoord wakes a silent producer at most once after each change of the cluster.
 //
-// That wake-up can fail. The lookup needs a second connection, which may be missing, or may end because its broker has a new
-// address. librdkafka does not retry: it reconnects to its transaction's coordinator, and sends nothing there. Closing that
-// connection repeats the wake-up. A repeated wake-up can hit another client with the same client id. So the server repeats it
-// only at a gateway's own port, which carries no records.
+// That wake-up can fail. The producer needs a second connection to look for the coordinator. That connection may be missing, or
+// may end because its broker has a new address. librdkafka then does not look again: it reconnects to its transaction's
+// coordinator, and sends nothing there. So kcoord repeats the wake-up by closing this unused connection. The connection may
+// belong to another client with the same client id. Therefore kcoord repeats wake-ups only at a gateway's own port, which carries
+// no records.
 
 const (
 	// WakeDelay is how long a connection must be silent before it is woken. It must exceed one second, because librdkafka does
@@ -32,9 +33,8 @@ const (
 	// wakePeriod is how long kcoord may wake hanging producers after the cluster has changed. By default, librdkafka remembers an
 	// unused coordinator for this long.
 	wakePeriod = 15 * time.Minute
-	// maxUnusedAge limits which unused connections kcoord closes to wake their client. If a connection has been unused for less
-	// time, the client may have opened it because the cluster changed. If it has been unused for longer, the client is merely
-	// idle.
+	// maxUnusedAge is the age beyond which kcoord no longer closes an unused connection to wake its client. A client may have
+	// opened a younger connection because the cluster changed. The client of an older one is merely idle.
 	maxUnusedAge = 15 * time.Second
 	// maxHelped limits how many producers and lookups markHelped remembers.
 	maxHelped = 100_000
@@ -44,7 +44,7 @@ const (
 type Cluster struct {
 	Role        any     // a comparable value that changes with each term
 	Brokers     []int32 // the sorted ids of the brokers and voters that count as running
-	Unlisted    []int32 // those of them that Metadata omits for librdkafka
+	Unlisted    []int32 // the ids in Brokers that Metadata omits for librdkafka
 	LacksLeader bool
 }
 
@@ -72,7 +72,7 @@ type changes struct {
 // producer is a producer that has added offsets to its transaction.
 type producer struct {
 	id          uint64    // the hash of its transactional id
-	silentSince time.Time // zero until the response
+	silentSince time.Time // when AddOffsetsToTxn was answered; zero until then
 }
 
 var idSeed = maphash.MakeSeed()
