@@ -26,13 +26,13 @@ type Volume interface {
 	Hold(bytes int64) error
 }
 
-// Usage is a measurement.
+// Usage is one measurement of a disk's space.
 type Usage struct {
 	Level Level
 	Total int64 // 0: the disk cannot be measured
-	Free  int64 // without the reserve
+	Free  int64 // the free space beyond the reserve
 
-	available int64 // with the reserve
+	available int64 // the free space plus the size of the reserve's file
 }
 
 // Disk is the disk of a data folder. Its methods are safe for concurrent use. Those that only return a measurement
@@ -44,7 +44,7 @@ type Disk struct {
 	wake   chan struct{}
 
 	usage        atomic.Pointer[Usage]
-	quorum       atomic.Uint32             // a Level
+	quorum       atomic.Uint32             // the Level from SetQuorum
 	unblocked    atomic.Pointer[time.Time] // when Level was last Blocked
 	backlog      atomic.Int64
 	written      atomic.Int64
@@ -64,7 +64,7 @@ func New(ctx context.Context, v Volume) *Disk {
 	return d
 }
 
-// Unit returns a sixteenth of the reserve.
+// Unit returns a sixteenth of the reserve's size, in bytes.
 func (d *Disk) Unit() int64 { return d.unit }
 
 // Usage returns the latest measurement. A nil Disk always has ample space.
@@ -134,8 +134,8 @@ func (d *Disk) SetQuorum(l Level) {
 	}
 }
 
-// SetBacklog sets how many bytes the next compaction may have to write. If the reserve is too small for them, the disk counts as
-// Full earlier, which stops commits.
+// SetBacklog sets how many bytes the next compaction may have to write. If the reserve is too small for that compaction, the disk
+// reaches the level Full earlier, so commits stop while more space is left.
 func (d *Disk) SetBacklog(bytes int64) { d.backlog.Store(bytes) }
 
 // Run keeps the measurement and the reserve up to date until stop is closed.
@@ -173,7 +173,7 @@ func (d *Disk) update() {
 	reserve := reserveUnits * d.unit
 	total, free, held := d.volume.Measure()
 	if total == 0 {
-		free = 32 * reserve // only failed writes can show that such a disk is full
+		free = 32 * reserve // the size is unknown, so only failed writes can show that the disk is full
 	}
 	// Choose the size of the reserve's file. A new file takes at most half of the available space, to leave room for other
 	// programs. On a disk with much free space, the file only needs to hold enough space for a start of kcoord. A file that has
@@ -199,8 +199,8 @@ func (d *Disk) update() {
 	d.usage.Store(&u)
 }
 
-// holdMost grows the reserve's file as far as possible after the volume has refused the full size, and returns the new size. XFS
-// never grants a request in part, and needs some of its free space for itself.
+// holdMost grows the reserve's file as far as possible after the volume has refused the full size, and returns the new size. It
+// tries smaller and smaller amounts, because XFS never grants a part of a request, and needs some of its free space for itself.
 //
 // REQUIRES: mu held.
 func (d *Disk) holdMost(refused int64) int64 {

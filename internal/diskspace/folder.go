@@ -33,7 +33,7 @@ func (f Folder) Measure() (total, free, held int64) {
 
 // Hold implements Volume.
 func (f Folder) Hold(bytes int64) error {
-	if f.lacksOnlyInodes() { // a smaller file would not help
+	if f.lacksOnlyInodes() { // shrinking the file would free no inode
 		return syscall.ENOSPC
 	}
 	file, err := os.OpenFile(f.file(), os.O_WRONLY|os.O_CREATE, 0o600)
@@ -45,7 +45,7 @@ func (f Folder) Hold(bytes int64) error {
 		err = file.Truncate(bytes)
 	} else if err == nil {
 		if err = allocate(file, size, bytes); errors.Is(err, errors.ErrUnsupported) {
-			_, err = io.CopyN(file, rand.Reader, bytes-size) // a file system may compress other bytes
+			_, err = io.CopyN(file, rand.Reader, bytes-size) // random bytes, because the file system may compress any others
 		}
 	}
 	return errors.Join(err, file.Close())

@@ -12,7 +12,7 @@ func allocate(f *os.File, from, to int64) error {
 	for errors.Is(err, syscall.EINTR) {
 		err = syscall.Fallocate(int(f.Fd()), 0, from, to-from)
 	}
-	if info, statErr := f.Stat(); err == nil && statErr == nil && hasHoles(info) { // ZFS only pretends
+	if info, statErr := f.Stat(); err == nil && statErr == nil && hasHoles(info) { // ZFS reports success, but allocates nothing
 		return errors.Join(errors.ErrUnsupported, f.Truncate(from))
 	}
 	return err
@@ -23,10 +23,10 @@ func hasHoles(info os.FileInfo) bool {
 	return ok && stat.Blocks*512 < info.Size()-step
 }
 
-// LacksInodes reports whether the file system is nearly out of inodes. The rest is enough only for the few files that a start of
-// kcoord and a deletion need.
+// LacksInodes reports whether the file system is nearly out of inodes. The remaining inodes then suffice only for the few files
+// that kcoord needs to start and to delete data.
 func (f Folder) LacksInodes() bool {
 	const needed = 64
 	var fs syscall.Statfs_t
-	return syscall.Statfs(string(f), &fs) == nil && fs.Files > needed && fs.Ffree < needed // btrfs counts none
+	return syscall.Statfs(string(f), &fs) == nil && fs.Files > needed && fs.Ffree < needed // btrfs reports a total of 0 inodes
 }

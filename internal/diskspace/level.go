@@ -8,7 +8,7 @@ type Level uint8
 const (
 	Ample     Level = iota
 	Low             // kcoord warns
-	Short           // the history shrinks, and the log returns the space of deleted records at once
+	Short           // the history shrinks, and the log frees the space of deleted records at once
 	Full            // only the reserve is left, so commits are refused
 	Scarce          // a quarter of the reserve is gone, so joins are refused too, and open transactions can only end
 	Exhausted       // a follower stores no more entries

@@ -14,7 +14,7 @@ import (
 
 // Process is a running `kcoord dev`, `kcoord serve` or `kcoord watch`.
 type Process struct {
-	Kafka, Admin, HTTP string          // addresses; "off" without a listener, but Kafka is empty for a watch
+	Kafka, Admin, HTTP string          // the listeners' addresses, or "off" for a disabled listener; Kafka is empty for `kcoord watch`
 	Exited             <-chan struct{} // closed after the process has exited and its whole log was read
 
 	cmd    *exec.Cmd

@@ -34,7 +34,7 @@ type decl struct {
 	high           int // highest version
 	flexible       int // first flexible version, or -1
 	frozen         bool
-	needsIsDefault bool // a pointer field with a non-null default uses the struct, so it needs the method isDefault
+	needsIsDefault bool // true if a pointer field with a non-null default uses this struct; the struct then needs the method isDefault
 	fields         []*field
 }
 
@@ -240,7 +240,7 @@ func (d *decl) minSize() int {
 		n := 0
 		flexible := d.flexible >= 0 && version >= d.flexible
 		if flexible {
-			n++ // the number of tagged fields
+			n++ // one byte for the number of tagged fields
 		}
 		for _, f := range d.fields {
 			if f.tag < 0 && version >= f.low && (f.high < 0 || version <= f.high) {
@@ -256,7 +256,7 @@ func (d *decl) minSize() int {
 
 func (f *field) minSize(flexible bool) int {
 	switch {
-	case f.elem != nil && !f.array: // the null marker
+	case f.elem != nil && !f.array: // a null struct takes one byte
 		return 1
 	case !f.array && scalarSize[f.kind] > 0:
 		return scalarSize[f.kind]

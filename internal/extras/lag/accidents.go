@@ -11,9 +11,9 @@ import (
 // Accident describes the recent changes of a group's offsets, as its history shows them. See diagnosis.Reset.
 type Accident struct {
 	Reset      diagnosis.Reset      // zero if there was no accident
-	Change     *restore.GroupChange // of Reset; nil if an undo of many groups cannot reverse it
+	Change     *restore.GroupChange // the change behind Reset; nil if an undo of many groups cannot reverse it
 	ToolCommit time.Time            // see diagnosis.Past
-	Cleared    time.Time            // when a confirmed deletion has left the group without offsets, or zero
+	Cleared    time.Time            // when a deletion that an operator confirmed left the group without offsets, or zero
 	IsUnread   bool                 // the history may have an accident, but was not read yet
 }
 
@@ -34,7 +34,8 @@ func (s *Snapshot) Accidents() map[string]*Accident {
 	return recent
 }
 
-// WasCleared reports whether a group has no offsets because they were recently deleted, and that deletion was confirmed.
+// WasCleared reports whether a group has no offsets because they were recently deleted, and an operator has confirmed that
+// deletion.
 func (s *Snapshot) WasCleared(id string) bool {
 	a := s.evidence.Accidents[id]
 	return a != nil && !a.Cleared.IsZero()
@@ -53,8 +54,8 @@ func (s *Snapshot) Gone() iter.Seq2[string, diagnosis.Kind] {
 	}
 }
 
-// FactsOfGone returns the facts for the diagnosis of a group that does not exist. isAbsent is false if the group is ignored, or
-// is not among the missing groups that the snapshot has facts about.
+// FactsOfGone returns the facts for the diagnosis of a group that does not exist. isAbsent is true only if the snapshot lists the
+// group in Evidence.Absent, and no rule ignores the group.
 func (s *Snapshot) FactsOfGone(id string) (f diagnosis.Facts, isAbsent bool) {
 	if !s.evidence.Absent[id] || s.rules.Of(id).IsIgnored {
 		return f, false

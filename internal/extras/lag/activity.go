@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// activity describes a group apart from its offsets: its owner, its members and the times of its latest changes.
-// It is the part of a Scanned that a Group keeps. Times are in milliseconds since 1970, and 0 if unknown.
+// activity describes a group apart from its offsets: its owner, its members and the times of its latest changes. A Group keeps
+// these fields from its Scanned value. Times are in milliseconds since 1970, and 0 if unknown.
 type activity struct {
 	IsAtBroker bool
 	isShare    bool

@@ -21,8 +21,8 @@ const (
 // since 1970.
 type arrivals struct {
 	topicID [16]byte
-	askedAt int64     // the latest end is at least this new
-	spans   []arrival // oldest first; snapshots share them, so they never change
+	askedAt int64     // the latest end offset was read at this time or later
+	spans   []arrival // oldest first; never modified, because snapshots share the slice
 }
 
 // arrival is a span of offsets, with the earliest and the latest time at which its records may have arrived. The span begins
@@ -105,17 +105,17 @@ func (c *computation) followArrivals(previous map[timeline.Partition]arrivals) {
 type wait struct {
 	record    int64 // the record's offset, or that of a marker before it
 	seen      int64 // the time since a computation first found the record; it has waited at least this long
-	likely    int64 // the age of its timestamp if that agrees with its arrival, and otherwise seen
-	isBounded bool  // it has arrived after the first computation, so its wait also has an upper bound
+	likely    int64 // the best estimate: the age by the record's timestamp if that fits the arrival time, and otherwise seen
+	isBounded bool  // the record arrived after the first computation, so its wait also has an upper bound
 }
 
-// waitOf estimates how long the first waiting record has waited. The argument age comes from the record's timestamp, and counts
-// only if it agrees with the time at which kcoord saw the record arrive. It may be unknownAge.
+// waitOf estimates how long the first unread record has waited. The argument age comes from the record's timestamp, and may be
+// unknownAge. waitOf uses that age only if it agrees with the time at which kcoord saw the record arrive.
 //
 // REQUIRES: the group has lag in this log.
 func (l *log) waitOf(records timeline.Waiting, age, now int64) wait {
 	span := l.arrivals.of(records.First)
-	if !records.IsRecord { // it may be a marker, and much older than the record after it
+	if !records.IsRecord { // First may be a transaction marker that is much older than the record after it
 		span.by = l.arrivals.of(records.First + 1).by
 	}
 	shortest, longest := now-span.by, now-span.after

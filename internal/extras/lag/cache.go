@@ -45,8 +45,8 @@ type run struct {
 	result     *Snapshot
 	took       time.Duration
 	reuseUntil time.Time
-	// forecast is the expected duration of the next run: that of this run or the previous one, whichever is shorter.
-	// It is 0 if this run was small or had failures.
+	// forecast is the expected duration of the next run. It is the duration of this run or of the previous one, whichever is
+	// shorter. It is 0 if this run's result was small or had failures.
 	forecast time.Duration
 }
 
@@ -85,7 +85,7 @@ func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 		number = old.number + 1
 	}
 	s := c.await(ctx, source, number)
-	if s != nil && s.isSmall() { // it may have begun before this call
+	if s != nil && s.isSmall() { // the awaited computation may have begun before this call, and a new one is cheap
 		s = cmp.Or(c.await(ctx, source, next), s)
 	}
 	if s == nil && old != nil && !old.result.isCheap() {
@@ -159,8 +159,8 @@ func (c *Cache) runningFor() time.Duration {
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
 // isCheap reports whether the result is small and has no failures. After such a result, the next computation should be fast. If
-// it is slow, many groups have been added or a broker has failed. The old result would hide that, so readers wait for the new
-// one.
+// it is slow instead, many groups have been added or a broker has failed. The old result would hide that, so readers do not fall
+// back to a cheap result.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 
 // latestOf returns the latest run if that run has read the given source, and otherwise nil.

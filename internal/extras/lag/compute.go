@@ -29,22 +29,22 @@ type Source interface {
 	Ranges(topics []string) (Ranges, error)
 	// Lines answers queries about the timestamps of records, like timeline.Finder.
 	Lines([]timeline.Query) []*timeline.Line
-	// Reread visits the groups, one at a time, with a state that is at least as new as the call. The error says why some are
-	// missing. The argument began is the start of the computation.
+	// Reread reads the given groups again, and visits them one at a time. Each visited state is at least as new as the call. The
+	// error says why some groups were not visited. The argument began is the start of the computation.
 	//
 	// The offsets from Scan are older than the partitions' ranges, and the watcher's copy of the broker's offsets is older still.
 	// So a computation asks the coordinator again before it reports lost records or another severe finding.
 	Reread(began time.Time, groups []Suspect, visit func(Scanned)) error
 }
 
-// Scanned is a group as a Source provides it.
+// Scanned is the state of one group, as Source.Scan and Source.Reread report it.
 type Scanned struct {
 	ID         string
 	IsAtBroker bool
 	Members    int
-	State      string          // only of kcoord's groups with members
-	Offsets    []entity.Offset // those of a topic are adjacent, and negative ones count as none; a visit may sort them
-	Readers    []entity.Member // one for each member
+	State      string          // set only for a group that kcoord owns and that has members
+	Offsets    []entity.Offset // adjacent for each topic; a negative offset counts as none; the visit function may sort the slice
+	Readers    []entity.Member // the subscription and assignment of each member
 	// Unjudged says why the offsets are unknown, or is empty.
 	Unjudged string
 
@@ -54,16 +54,16 @@ type Scanned struct {
 	ShareLags map[timeline.Partition]int64
 
 	// A zero time is unknown.
-	Committed        time.Time // of the latest commit
-	Rebalanced       time.Time // without members, this is when the last one left
+	Committed        time.Time // the time of the latest commit
+	Rebalanced       time.Time // the time of the latest rebalance; for an empty group, when its last member left
 	RebalancingSince time.Time // zero: no rebalance runs
-	RetainedSince    time.Time // without members, the retention time of the oldest offset counts from here
+	RetainedSince    time.Time // for an empty group, when the retention period of its oldest offset began
 }
 
 // BrokerError is an error of Scan that concerns only the broker's groups.
 type BrokerError struct{ error }
 
-// NewBrokerError returns nil for nil.
+// NewBrokerError wraps err in a BrokerError. It returns nil if err is nil.
 func NewBrokerError(err error) error {
 	if err == nil {
 		return nil
@@ -71,7 +71,7 @@ func NewBrokerError(err error) error {
 	return BrokerError{err}
 }
 
-// Uncommitted stands for the offset of a partition that has none.
+// Uncommitted is the offset of a partition in which the group has committed nothing.
 const Uncommitted = -1
 
 // Range has the first offset of a partition, and the offset after its last record.
@@ -86,7 +86,7 @@ type computation struct {
 	*Snapshot
 
 	mu        sync.Mutex       // guards indexes, audiences and the Snapshot while workers run
-	indexes   map[string]int64 // of Snapshot.topics, or ignoredTopic
+	indexes   map[string]int64 // each topic's index in Snapshot.topics, or ignoredTopic
 	audiences []audience       // by the index of the topic
 
 	rangeErrors [audienceCount]error // why some ranges are missing, by the audience of their topics
@@ -94,13 +94,14 @@ type computation struct {
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
 	stored []int64  // the number of records, by the index of the topic
-	now    int64    // when the ends were known, in milliseconds since 1970
+	now    int64    // when the end offsets had been read, in milliseconds since 1970
 
 	hasDeletions bool // some log starts above 0
 }
 
-// audience ranks groups by importance: ignored groups, then the broker's groups, then kcoord's own. The audience of a topic is
-// the highest among the groups that read it. Each audience has its own request for ranges: see findRanges.
+// audience is a class of groups. From the least to the most important, the classes are ignored groups, the broker's groups, and
+// kcoord's own. A topic has the audience of the most important group that reads it. findRanges sends a separate request for the
+// topics of each audience.
 type audience int
 
 const (
@@ -113,11 +114,11 @@ const (
 // ignoredTopic is used in place of a topic's index if the rules exclude that topic from the lag.
 const ignoredTopic = -1
 
-// log is a partition whose range is known.
+// log is a partition whose start and end offsets are known.
 type log struct {
 	Range
 	arrivals arrivals
-	behind   []int64        // the groups' offsets below its end; only findLines uses them
+	behind   []int64        // the offsets of the groups that lag in this partition; only findLines uses them
 	line     *timeline.Line // nil if no group lags in it, or if ages are turned off
 
 	hasLateGroup atomic.Bool // for Snapshot.LateEnds
@@ -142,7 +143,7 @@ func compute(source Source, previous *Snapshot, rules Rules, workers int, keepPa
 	c := computation{Snapshot: &Snapshot{Began: time.Now(), shards: make([]shard, source.Shards()), HasPartitions: keepPartitions, HasAges: hasAges}, indexes: map[string]int64{}}
 	c.rules, c.unjudged = rules, map[string]string{}
 	if err := panics.Try(func() error { return c.run(source, previous, workers) }); err != nil {
-		clear(c.shards) // they may contain offsets instead of lags
+		clear(c.shards) // the shards may still contain offsets instead of lags
 		c.GroupsUnknown, c.EndsUnknown, c.UnreadShards = err, err, len(c.shards)
 	}
 	return c.Snapshot

@@ -19,7 +19,7 @@ type Suspect struct {
 }
 
 // claim is the observed state of a group that would cause a severe finding. The finding is reported only if a second read of the
-// group shows the same state. If the state changes, it must be confirmed again.
+// group shows the same state. If the state changes later, the new state must be confirmed too.
 type claim struct {
 	hasMembers bool
 	value      int64 // the number of deleted offsets, or the stuck offset
@@ -48,7 +48,7 @@ var errNotReread = errors.New("the group has just changed")
 // with one call of Reread.
 type inquiry struct {
 	checks, previous       checks    // of this computation, and of the previous one
-	unconfirmed, confirmed []Suspect // the groups to read; the previous computation has confirmed the claims of the latter
+	unconfirmed, confirmed []Suspect // the groups to read again, split by whether the previous computation has confirmed their claim
 }
 
 // add registers a suspected problem of a group (a claim), which run will check. If an earlier computation has confirmed the same
@@ -89,9 +89,9 @@ func (q *inquiry) run(source Source, began time.Time, holds func(shard int, agai
 	return q.checks
 }
 
-// confirmLosses rereads each group that has a committed offset below the log start offset. The log start offsets were read after
-// the committed offsets, so the group may have committed in between. That is common: Kafka Streams deletes records just after it
-// has committed them.
+// confirmLosses rereads each group that has a committed offset below the log start offset. Such a group may have lost nothing:
+// the log start offsets were read after the committed offsets, so the group may have committed in between. That is common,
+// because Kafka Streams deletes records just after it has committed them.
 func (c *computation) confirmLosses(source Source, previous checks) checks {
 	if !c.hasDeletions {
 		return nil
@@ -136,7 +136,7 @@ func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) 
 			continue
 		}
 		if o := findOffset(again.Offsets, c.topics[e.topic], int32(e.partition)); o.Offset != e.offset {
-			e.offset = min(o.Offset, c.log(e.topic, e.partition).End) // the end is older than this offset
+			e.offset = min(o.Offset, c.log(e.topic, e.partition).End) // the end was read earlier, so the new offset may be beyond it
 			e.committed, a.committed, hasChanged = o.Committed, max(a.committed, o.Committed), true
 		}
 	}

@@ -1,17 +1,18 @@
 // Package lag computes the lag of all groups, and shares the result between its readers.
 //
 // A computation reads the offsets of all groups, and then asks the brokers for the ends of their partitions. So the
-// lag may be slightly too high, but a commit during the computation neither hides it nor seems to be beyond the end. A
-// failed shard or broker removes only its own part, and the Snapshot says that it is incomplete.
+// lag may be slightly too high. But a commit during the computation never hides lag, and never seems to be beyond the end.
+// If a shard or a broker fails, only its part of the result is missing, and the Snapshot says that it is incomplete.
 //
 // Lost records and other severe findings need a second read of the group: see Source.Reread.
 //
-// Only waiting records count as lag. Deleted ones count as lost, and a topic that the group has left has no lag. Records in
-// partitions that no member has also count as unassigned: see role. A partition whose lag is unknown is counted,
-// and it keeps a group's age from being reported as 0.
+// Only waiting records count as lag. Deleted ones count as lost, and a topic that the group has left has no lag. If a partition
+// is assigned to no member, its records also count as unassigned: see role. The Snapshot counts the partitions whose lag is
+// unknown. If a group has such a partition, its age is never reported as 0.
 //
 // Rules leave out topics, and mark groups as ignored. Such a group has a lag, but never makes a Snapshot incomplete. A rule can also
-// give a group more time before it counts as late. That affects only its diagnosis: the facts are gathered from diagnosis.Late on.
+// give a group more time before it counts as late. That affects only the diagnosis: a computation still gathers the group's facts
+// once a record has waited for diagnosis.Late.
 //
 // The lag in seconds comes from package timeline. Trends, stalls and the arrivals of records come from a comparison with
 // the previous computation, so they are only known while readers keep asking. For findings, a timestamp counts only if it agrees with

@@ -8,13 +8,13 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// entry is a partition of a group during a computation. Until the lags are known, shard.data stores three things for each group:
-// its activity, the number of its entries, and the entries. The entries of one topic are adjacent.
+// entry holds a group's offset in one partition during a computation. Until the lags are known, shard.data stores three things
+// for each group: its activity, the number of its entries, and the entries. The entries of one topic are adjacent.
 type entry struct {
 	topic     int64 // an index of Snapshot.topics
 	partition int64
-	offset    int64 // the committed one, or Uncommitted
-	committed int64 // in milliseconds since 1970; 0: unknown
+	offset    int64 // the committed offset, or Uncommitted
+	committed int64 // the time of the commit, in milliseconds since 1970; 0: unknown
 	role      role
 	shareLag  int64 // the lag that the broker reports; only in a share group
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
-// Investigator is a Source that also provides the other facts for a diagnosis.
+// Investigator is a Source that also provides the facts for a diagnosis that cannot be derived from offsets.
 type Investigator interface {
 	// Prepare runs once before the scans of a computation.
 	Prepare()
@@ -21,25 +21,25 @@ type Investigator interface {
 // which these facts are needed.
 type Evidence struct {
 	RecordRetention               map[string]Setting // by topic
-	OwnRetention, BrokerRetention Setting            // of offsets
+	OwnRetention, BrokerRetention Setting            // the retention time of offsets in kcoord, and at the broker
 	Blockers                      map[Position]*diagnosis.Blocker
 	Bootstrap                     string // see diagnosis.Facts
 	// The keys of these maps are groups.
-	PendingBlockers map[string]*diagnosis.Blocker // their pending offsets block the group
+	PendingBlockers map[string]*diagnosis.Blocker // an open transaction whose pending offsets block the group
 	Pasts           map[string]*Past
 	Accidents       map[string]*Accident
 	Refusals        map[string]membercheck.Refusals
 	Absent          map[string]bool // the groups that may have findings, but do not exist
 	MirrorProblems  map[string]string
-	Rebalancing     map[string]Rebalancing // only the broker's groups
-	States          map[string]string      // of the broker's groups with members
+	Rebalancing     map[string]Rebalancing // the running rebalances; set only for the broker's groups
+	States          map[string]string      // Kafka's name of the state; set only for the broker's groups with members
 	// Failure is an error that may have left the evidence of any group incomplete, or nil.
 	Failure error
 	// SharesUnknown says why the snapshot lacks share groups, or is nil.
 	SharesUnknown error
 }
 
-// Setting is a retention time.
+// Setting holds the configured retention time of records or offsets, or the reason why kcoord does not know it.
 type Setting struct {
 	Time    time.Duration // 0: no limit, or unknown
 	Unknown string        // why the time is unknown
@@ -71,7 +71,7 @@ type Past struct {
 // Rebalancing is a running rebalance of a group at the broker. The broker's log shows a rebalance only when it ends.
 type Rebalancing struct {
 	Since    time.Time // when kcoord first saw it
-	Previous time.Time // the end of the previous one
+	Previous time.Time // when the group's previous rebalance ended
 }
 
 // Facts returns the facts of a group at the time g.At.
@@ -187,6 +187,6 @@ func timeOf(millis int64) time.Time {
 
 // duration returns 0 for an unknown age.
 func duration(millis int64) time.Duration {
-	const century = 100 * 365 * 24 * 3_600_000 // a Duration ends after three
+	const century = 100 * 365 * 24 * 3_600_000 // a time.Duration overflows at about three centuries
 	return time.Duration(min(max(millis, 0), century)) * time.Millisecond
 }

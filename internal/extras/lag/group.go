@@ -22,32 +22,32 @@ type Group struct {
 	Total
 	activity
 	// These fields count the partitions whose lag is not fully known.
-	Uncommitted int // they have records and the group reads their topic, but they have no committed offset
-	BeyondEnd   int // the committed offset is higher than their end
-	WithoutEnd  int // a broker has not reported their range
-	WithoutAge  int // records wait, but their age is unknown
+	Uncommitted int // partitions with records but no committed offset, in a topic that the group reads
+	BeyondEnd   int // partitions whose committed offset is higher than their end offset
+	WithoutEnd  int // partitions whose start and end offsets no broker has reported
+	WithoutAge  int // partitions with unread records whose age is unknown
 
-	unreadable  int64 // the number of late partitions with a lag of 1 that kcoord may not read; it may be a marker
+	unreadable  int64 // the number of late partitions whose only unread offset may be a marker, and that kcoord may not read
 	withoutWait int64 // the number of partitions in which neither timestamps nor arrivals tell whether a record is late
 	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
-	arriving    int64 // records per minute, in the late partitions
+	arriving    int64 // the records that arrive per minute in the late partitions
 
 	offsets       int64 // the sum of Topic.OffsetSum
 	unassigned    int64 // the sum of Topic.Unassigned
 	neverAssigned int64 // the part of unassigned that is in partitions without an offset
 
 	// Times are in milliseconds since 1970.
-	now          int64   // when the computation knew the ends
+	now          int64   // when the computation had read the end offsets
 	slowest      slowest // the partition that is most likely stuck
-	quiet        int64   // the number of late partitions whose offset stands
-	stillSince   int64   // since then, the slowest offset has not moved, and the group has not gained its first member
+	quiet        int64   // the number of late partitions whose offset does not move
+	stillSince   int64   // since this time, the offset in slowest has not moved, and the group has not gone from empty to having members
 	triedSince   int64   // for diagnosis.Partition.TriedSince; 0: none
-	waitingSince int64   // no waiting record has arrived earlier, whatever its timestamp says; 0: unknown
+	waitingSince int64   // the earliest time at which an unread record can have arrived, whatever its timestamp says; 0: unknown
 	lostSince    int64   // when a computation first found lost records, or sinceUnknown; 0: there are none
-	watchProblem error   // why the broker's groups in its shard may be out of date
+	watchProblem error   // why the broker's groups in this group's shard may be out of date
 	old, older   sample  // two earlier lags; the trend begins at older
 
-	// late has an encoded value of type slowest for each late partition, if the group may have consumers.
+	// late lists the late partitions, each encoded by slowest.appendTo. It is empty unless the group may have consumers.
 	late varints
 	// topics has an encoded Topic for each topic.
 	topics varints
@@ -57,15 +57,15 @@ type Group struct {
 // unknown returns the number of partitions whose lag is not fully known.
 func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
 
-// slowest describes a partition in which a group may be stuck. A Group keeps one for the partition that is most likely stuck, and
-// one for each partition whose records have waited for diagnosis.Late.
+// slowest describes a partition in which a group may be stuck. A Group keeps such a value for the partition that is most likely
+// stuck, and for each partition whose records have waited for diagnosis.Late.
 type slowest struct {
 	topic     int64 // an index of Snapshot.topics
 	partition int64
-	offset    int64 // the committed one
+	offset    int64 // the committed offset
 	record    int64 // the offset of the first waiting record
 	records   int64 // the lag
-	age       int64 // how long that record has waited, in milliseconds; 0: no record waits
+	age       int64 // how long the first waiting record has waited, in milliseconds; 0: no record waits
 	committed int64 // the time of the earliest known commit of this offset; 0: unknown
 	role      role
 	pace      pace
@@ -145,7 +145,7 @@ func (g *Group) sample() sample {
 // follow carries the trend, stillSince, triedSince and waitingSince over from the same group in the previous computation. The
 // argument previous is the zero value if that computation did not have the group.
 func (g *Group) follow(previous *Group) {
-	if g.isShare { // the broker does not say when its members have changed
+	if g.isShare { // the broker does not say when a share group's members have changed
 		g.rebalanced = previous.rebalanced
 		if previous.now > 0 && g.Members != previous.Members {
 			g.rebalanced = g.now
@@ -195,9 +195,10 @@ const sinceUnknown = -1
 
 // followLoss sets lostSince, the time at which a computation first found that unread records of the group were deleted.
 //
-// The time counts as known only if an earlier computation has seen the group without lost records. Otherwise lostSince would
-// start over after each period in which nobody asks for the lag. mayBeHidden means that the group may have lost records that
-// Total.lost does not count now.
+// The time counts as known only if an earlier computation has seen the group without lost records. Without this rule, an old loss
+// would look new after each period in which nobody asks for the lag.
+//
+// The argument mayBeHidden means that the group may have lost records that Total.lost does not count now.
 func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
 	switch {
 	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:
@@ -258,7 +259,7 @@ func (s *shard) group(p position, names []string) (g Group) {
 	return g
 }
 
-// Change returns the change of the lag in records per minute. The result is false if it was not observed for long enough.
+// Change returns the change of the lag in records per minute. isKnown is false if the lag was not observed for long enough.
 func (g *Group) Change() (perMinute int64, isKnown bool) {
 	span := g.now - g.older.at
 	if g.partitions == 0 || span < minTrend {

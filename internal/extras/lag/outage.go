@@ -7,11 +7,11 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
 )
 
-// outage is the latest period in which brokers did not answer. Consumers could not work during that period, so it must not cause
-// their groups to be reported as late.
+// outage is the latest period in which brokers did not answer. Consumers could not work during that period, so their groups must
+// not be reported as late because of it.
 type outage struct {
-	first, last time.Time // the times of the first and the last computation that have seen it
-	isRunning   bool      // the latest computation has seen it
+	first, last time.Time // the times of the first and the last computation that saw the outage
+	isRunning   bool      // the latest computation still saw the outage
 }
 
 // follow returns the outage, updated with the latest snapshot of the lag. A failure to read end offsets begins or extends an
@@ -48,7 +48,7 @@ func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if now.Sub(o.last) >= 2*diagnosis.Late {
 		return
 	}
-	if f.RebalancingSince.After(o.first) { // it waits for the sessions of members that could not leave
+	if f.RebalancingSince.After(o.first) { // the rebalance only waits for the session timeouts of members that could not leave during the outage
 		f.RebalancingSince = time.Time{}
 	}
 	before := o.first.Add(-diagnosis.Late)

@@ -32,7 +32,8 @@ func (p *pace) read(v *varints, base, records int64) {
 	p.older = earlierLag{p.old.at - p.older.at, records + p.older.records}
 }
 
-// minutesOfSlowestPartition is described in diagnosis.Facts.
+// minutesOfSlowestPartition returns the longest time that a late partition needs to catch up at its own pace, in minutes. It
+// returns infinity if the lag of a late partition is not falling.
 func (g *Group) minutesOfSlowestPartition() (longest float64) {
 	for p := range g.latePartitions {
 		gain := p.pace.older.records - p.records

@@ -11,7 +11,7 @@ import (
 type Rule struct {
 	// IsIgnored means that kcoord reports no problems (findings) and no metrics for the group. Lists still show its lag.
 	IsIgnored bool
-	// LateAfter is described in diagnosis.Facts.
+	// LateAfter is how long a record may wait before the group counts as late. See diagnosis.Facts.
 	LateAfter time.Duration
 }
 
@@ -36,9 +36,10 @@ func (r Rules) Of(group string) Rule {
 	return Rule{IsIgnored: toolOf(group) != ""}
 }
 
-// find returns the first of the operator's rules that applies to a group. The groups of console tools are special, because they
-// are ignored by default. A rule that only sets LateAfter applies to such a group only if its pattern names the tool. Otherwise a
-// rule for all groups would make kcoord report problems for the tools' groups too.
+// find returns the first of the operator's rules that applies to a group.
+//
+// The groups of console tools are ignored by default. A rule that only sets LateAfter applies to such a group only if its pattern
+// names the tool. Without this exception, a rule for all groups would make kcoord report problems for the tools' groups too.
 func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {

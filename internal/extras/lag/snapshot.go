@@ -12,18 +12,18 @@ import (
 
 // Snapshot is the lag of all groups. It never changes.
 type Snapshot struct {
-	Began         time.Time // the offsets and the ends are at least this new
+	Began         time.Time // the committed offsets and the end offsets were read at this time or later
 	EndsUnknown   error     // why the ends of some partitions are unknown, in the topics of kcoord's groups
 	GroupsUnknown error     // why the offsets of some groups are unknown
-	UnreadShards  int       // the number of shards with such groups
+	UnreadShards  int       // the number of shards in which some groups could not be read
 	BrokerUnknown error     // why some groups of the broker are missing or out of date
 	HasPartitions bool      // Cache.KeepPartitions was set
 	HasAges       bool      // Cache.SkipAges was not set
 	HasLost       bool      // some group has lost records, or may have
 	HasUnassigned bool      // some group has unread records in a partition that none of its members has
 	HasUnknown    bool      // the lag of some partition is not fully known
-	HasRules      bool      // some group is ignored, or has its own time
-	Denied        int       // the number of partitions with lag that the account may not read
+	HasRules      bool      // some group is ignored, or has its own Rule.LateAfter
+	Denied        int       // the number of partitions with lag that kcoord's account may not read
 
 	// BrokerEndsUnknown is like EndsUnknown, for the topics that only the broker's groups read.
 	BrokerEndsUnknown error
@@ -54,7 +54,7 @@ type shard struct {
 	watchProblem error // why the broker's groups may be out of date: a BrokerError, or nil
 }
 
-// position says where the numbers of a group begin.
+// position says where a group's encoded data begins in its shard.
 type position struct {
 	id string
 	at int // in shard.data
@@ -90,8 +90,8 @@ func (s *Snapshot) Groups() iter.Seq[Group] {
 	}
 }
 
-// Outlines is like Groups, but several times faster. An outline is a Group with only its exported fields, its state and its topics,
-// so do not pass it to Facts. The next outline overwrites it.
+// Outlines is like Groups, but several times faster. It decodes only each Group's exported fields, state and topics, so do not
+// pass such a Group to Facts. Each iteration overwrites the previous Group.
 func (s *Snapshot) Outlines() iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
 		var g Group

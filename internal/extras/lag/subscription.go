@@ -7,7 +7,7 @@ import (
 )
 
 func hasUnknownAssignment(m entity.Member) bool {
-	isOpaque := m.MayReadAny && len(m.Assigned) == 0 // neither its topics nor its partitions are known
+	isOpaque := m.MayReadAny && len(m.Assigned) == 0 // neither the member's topics nor its partitions are known
 	return m.HasUnnamedTopics || isOpaque
 }
 
@@ -15,8 +15,8 @@ func hasUnknownAssignment(m entity.Member) bool {
 // concurrent use.
 type Subscription struct {
 	members       []entity.Member
-	mayReadAny    bool            // the topics are not all known, so the group has left none
-	topics        map[string]bool // true: a member reads it; HasLeft adds the results of patterns
+	mayReadAny    bool            // some subscribed topics are unknown, so HasLeft is false for all topics
+	topics        map[string]bool // whether a member reads the topic; HasLeft also caches its pattern matches here
 	patterns      []string
 	assigned      []entity.TopicPartition // sorted
 	knowsAssigned bool                    // the group has members, and assigned lists all their partitions
@@ -47,7 +47,7 @@ func SubscriptionOf(members []entity.Member) Subscription {
 		s.mayReadAny = true
 	}
 	slices.SortFunc(s.assigned, entity.TopicPartition.Compare)
-	s.assigned = slices.Compact(s.assigned) // two members can have a partition
+	s.assigned = slices.Compact(s.assigned) // a partition can be assigned to two members
 	s.knowsAssigned = len(s.topics) > 0 && !slices.ContainsFunc(members, hasUnknownAssignment)
 	return s
 }
@@ -82,7 +82,7 @@ func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
 	})
 }
 
-// HasLeft reports whether the group has members, and none of them subscribes to a topic.
+// HasLeft reports whether the group has members, and none of them subscribes to the given topic.
 func (s *Subscription) HasLeft(topic string) bool {
 	if s.mayReadAny {
 		return false
@@ -95,8 +95,8 @@ func (s *Subscription) HasLeft(topic string) bool {
 	return !isRead
 }
 
-// AssignedWithoutOffset returns the assigned partitions that have no offset, sorted. It may sort offsets too. It leaves out
-// impossible names and numbers, because the leader of a classic group can assign anything.
+// AssignedWithoutOffset returns the assigned partitions that have no offset, sorted. It may also sort its argument. It leaves out
+// invalid topic names and negative partition numbers, because the leader of a classic group can assign anything.
 func (s *Subscription) AssignedWithoutOffset(offsets []entity.Offset) (missing []entity.TopicPartition) {
 	if len(s.members) == 0 {
 		return nil

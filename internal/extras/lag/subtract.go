@@ -13,14 +13,14 @@ import (
 // It handles one group at a time, and reuses its memory for the next.
 type subtraction struct {
 	*computation
-	group        Group        // the current one
+	group        Group        // the group that is being computed
 	wasLate      []lateOffset // the late partitions in the previous computation, sorted
 	foundLate    int          // findLate has returned the items of wasLate before this index
 	isLossUnsure bool         // the group's offsets could not be read again, so no records count as lost
-	hasLeftLoss  bool         // the group has lost records in a topic that it has left
+	hasLeftLoss  bool         // the group has lost records in a topic that it no longer subscribes to
 	partitions   varints      // Topic.data of the current topic
 
-	hasUnassigned bool // in any group so far
+	hasUnassigned bool // some group of the shard has unassigned records
 }
 
 // subtract computes the lags of a shard's groups, and replaces the offsets in the shard's data with them. The arguments old and
@@ -110,8 +110,8 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 func (s *subtraction) addTopic(entries []entry) {
 	g, topic := &s.group, entries[0].topic
 	unknownBefore := g.unknown()
-	// First count every partition that contains records as uncommitted. The loop subtracts those for which the group has an
-	// offset. Unassigned partitions count too, because their consumer may have got stuck and left.
+	// First count every partition that contains records as uncommitted. The loop then subtracts the partitions in which the group
+	// has an offset. Unassigned partitions count too, because their consumer may have got stuck and left the group.
 	t := Topic{uncommitted: int64(s.filled[topic])}
 	s.partitions = s.partitions[:0]
 	for i := range entries {
@@ -174,9 +174,10 @@ func (s *subtraction) restOf(entries []entry) int64 {
 	return records
 }
 
-// lagOf returns the lag of one partition. If the partition's end offset or the age of its lag is unknown, lagOf raises the
-// group's counter for that case. The result's field partitions is 0 if the number of records is unknown. l is nil if the
-// partition's start and end offsets are unknown.
+// lagOf returns the lag of one partition. The argument l is nil if the partition's start and end offsets are unknown.
+//
+// If the partition's end offset or the age of its lag is unknown, lagOf raises the group's counter for that case. If the lag in
+// records is unknown, the result's field partitions is 0.
 func (s *subtraction) lagOf(e *entry, l *log) (one Total) {
 	switch {
 	case e.role == roleFailed:
@@ -220,7 +221,7 @@ func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge 
 	g := &s.group
 	isLate := w.likely >= diagnosis.Late.Milliseconds()
 	mayBeMarker := one.records == 1 && one.recordAge == 0
-	mayBeLate := !isLate && !w.isBounded // it may have arrived long before the first computation
+	mayBeLate := !isLate && !w.isBounded // the record may have arrived long before the first computation
 	mayBeLateMarker := isLate && mayBeMarker
 	isInDoubt := mayBeLate || mayBeLateMarker
 	switch {
@@ -237,7 +238,7 @@ func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge 
 	if isLate {
 		g.arriving += l.arrivals.perMinute(s.now)
 	}
-	if !s.HasAges { // without reads, aborted records would make the group look stuck
+	if !s.HasAges { // kcoord then fetches no records, so aborted ones would make the group look stuck
 		return 0
 	}
 	if !isLate && w.likely < g.slowest.age { // the group keeps only its late partitions and the slowest one

@@ -33,8 +33,8 @@ type Topic struct {
 	Name string
 	Total
 
-	uncommitted, unknown       int64   // the partitions with records but no offset, and those whose lag is not fully known
-	unassigned, unassignedLost int64   // in records
+	uncommitted, unknown       int64   // the number of partitions with records but no offset, and the number whose lag is not fully known
+	unassigned, unassignedLost int64   // see Unassigned and UnassignedLost
 	offsets                    int64   // the sum of the committed offsets
 	data                       varints // for each partition its number, lag, age and offset
 }

@@ -9,7 +9,7 @@ import (
 type Total struct {
 	partitions int64 // the number of partitions whose lag in records is known
 	records    int64 // the sum of their lags
-	age        int64 // the highest known one, in milliseconds; unknownAge only if no known one is above 0
+	age        int64 // the highest known age, in milliseconds; unknownAge only if no known age is above 0
 	lost       int64 // see Lost
 	maybeLost  int64 // see MaybeLost
 	// recordAge is like age, but leaves out each partition whose only unread offset may be a transaction marker rather than a
@@ -56,7 +56,7 @@ func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) 
 	t.records, t.age = log.End-first, unknownAge
 	if w.HasAge {
 		t.age = w.Age
-		if t.records > 1 || !line.IsDenied() { // only a read can tell a last record from a marker
+		if t.records > 1 || !line.IsDenied() { // without a fetch, kcoord cannot tell whether a single unread offset is a record or a marker
 			t.recordAge = w.Age
 		}
 	}
@@ -78,7 +78,7 @@ func OfShare(offset, reported int64, log Range, line *timeline.Line, at int64) T
 	return t
 }
 
-// Add adds other partitions.
+// Add adds the lag of other partitions to t.
 func (t *Total) Add(other Total) {
 	if other.isOlder(*t) {
 		t.age = other.age
@@ -101,7 +101,7 @@ func (t *Total) read(v *varints) {
 	t.recordAge = t.age - t.recordAge
 }
 
-// isOlder compares ages. An unknown age is higher than 0, but lower than all others.
+// isOlder reports whether t has a higher age than other. An unknown age counts as higher than 0, but lower than all other ages.
 func (t Total) isOlder(other Total) bool {
 	if t.age == unknownAge {
 		return other.age == 0
@@ -120,7 +120,7 @@ func (t Total) Lost() int64 { return t.lost }
 func (t Total) MaybeLost() int64 { return t.maybeLost }
 
 // Age returns the age of the oldest record that the group has not consumed, in milliseconds. It ignores partitions whose age is
-// unknown. But if only such partitions may have lag, isKnown is false.
+// unknown. But if there are such partitions and all known ages are 0, isKnown is false.
 func (t Total) Age() (millis int64, isKnown bool) {
 	return t.age, t.partitions > 0 && t.age != unknownAge
 }

@@ -49,9 +49,11 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
-// BeforeStart returns a time before every reset that Undo may miss because kcoord started at the time start. Undo can miss a
-// reset that happened shortly before the start. Such a reset has an event, but Judge assumes that the consumer's next commits
-// come from the client that made the reset. The second result is false if the group was created after the start.
+// BeforeStart returns a time before every reset that Undo may miss because kcoord started at the time start. The second result is
+// false if the group was created after that start.
+//
+// Undo can miss a reset that happened shortly before the start. Such a reset has an event, but Judge takes the consumer's next
+// commits for further commits of the client that made the reset. That client then looks like a consumer.
 func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
 	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
 		return start, false
@@ -80,7 +82,7 @@ func lastKnown(events []history.Event) (known map[Partition]Target, listedAt tim
 		for _, c := range e.Changes {
 			p := partitionOf(c)
 			if e.Kind == history.GivenBack {
-				c.After = c.Before // the offset lives on at the broker
+				c.After = c.Before // the group keeps its offset at the broker
 			}
 			if e.Kind == history.Progress && isSampleOf(c.After, known[p].Position) {
 				c.After.Metadata = known[p].Metadata
@@ -98,8 +100,8 @@ func isSampleOf(sample, p history.Position) bool {
 }
 
 // improve corrects the last known positions with the events that happened after the time at. For each partition, it stops at the
-// first event that is not a periodic sample. The result seen has all partitions in these events. The result fallen has those
-// whose offset has gone back at an unknown time.
+// first event that is not a periodic sample. The result seen has all partitions in these events. The result fallen has the
+// partitions whose offset has gone back at an unknown time.
 func improve(known map[Partition]Target, events []history.Event, at time.Time) (seen, fallen map[Partition]bool) {
 	seen, fallen = map[Partition]bool{}, map[Partition]bool{}
 	isDecided := map[Partition]bool{}
@@ -143,7 +145,7 @@ func hasFallen(e history.Event, c history.Change, known Target) bool {
 func inHindsight(e history.Event, c history.Change, at time.Time, known Target, isKnown bool) (_ Target, ok bool) {
 	next := Target{Position: c.Before, KnownAt: at}
 	switch {
-	case e.Count > 1 && e.At.Sub(at) < history.RepeatWindow: // some of the repetitions may be from before the time
+	case e.Count > 1 && e.At.Sub(at) < history.RepeatWindow: // the event counts several repetitions, and some may have happened before the time at
 		return Target{Position: c.After, KnownAt: e.At, IsSample: true}, isKnown && 0 <= c.After.Offset && c.After.Offset < known.Offset
 	case next.Offset < 0:
 		return next, !isKnown
@@ -159,7 +161,7 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 func IsNewer(events []history.Event, at time.Time) bool {
 	known, hasBegun := map[Partition]bool{}, false
 	for _, e := range events {
-		hasBegun = hasBegun || len(known) == 0 && e.Origin() == history.FirstCommit // further partitions may lack an event
+		hasBegun = hasBegun || len(known) == 0 && e.Origin() == history.FirstCommit // after the group's first commit, other partitions may get offsets without an event
 		hadOffsetsBefore := len(e.Changes) > 0 && e.At.Before(at)
 		isLaterGap := e.Kind == history.Gap && e.At.After(at)
 		if hadOffsetsBefore || isLaterGap || slices.Contains(Changes, e.Kind) {

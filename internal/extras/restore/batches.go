@@ -25,8 +25,8 @@ type GroupChange struct {
 	// IsSelected means that the operator has selected the group, and one of the changed partitions.
 	IsSelected bool
 
-	looksLikeUndo bool        // it exactly reverses the group's previous change
-	missing       []Partition // only for history.TopicMissing
+	looksLikeUndo bool        // the change exactly reverses the group's previous change
+	missing       []Partition // the partitions whose offsets were removed; set only for history.TopicMissing
 }
 
 // ChangesOf returns the changes of a group's offsets, except undos and the routine commits of consumers. The events must be a
@@ -85,13 +85,13 @@ func (g *GroupChange) cause() cause {
 	return c
 }
 
-// Batch holds the changes that one command has made in several groups. Changes with the same history.Command form a batch. Other
-// changes form one if they have the same cause and follow each other closely, or if they all remove the offsets of the same
-// missing topic.
+// Batch holds the changes that one command has made in several groups. Changes with the same history.Command form a batch.
+// Changes without a Command form a batch in two cases: they have the same cause and follow each other closely, or they all remove
+// the offsets of the same missing topic.
 type Batch struct {
 	Changes []GroupChange // oldest first
 
-	groups map[string]bool // those of Changes
+	groups map[string]bool // the groups that appear in Changes
 }
 
 // Batches sorts the changes of all groups by time, and divides them into batches. The oldest batch comes first.
@@ -104,7 +104,7 @@ func Batches(changes []GroupChange) (all []*Batch) {
 			b = &Batch{groups: map[string]bool{}}
 			latest[c.cause()], all = b, append(all, b)
 		}
-		if len(b.Changes) == cap(b.Changes) { // append grows long slices in small steps, and a change is large
+		if len(b.Changes) == cap(b.Changes) { // double the capacity, because append grows long slices in small steps, and a GroupChange is costly to copy
 			b.Changes = slices.Grow(b.Changes, min(len(b.Changes), len(changes)-i))
 		}
 		b.Changes, b.groups[c.Group] = append(b.Changes, c), true
@@ -148,14 +148,14 @@ func (b *Batch) First() time.Time { return b.Changes[0].At }
 // Last returns the time of the last change.
 func (b *Batch) Last() time.Time { return b.Changes[len(b.Changes)-1].At }
 
-// IsAround reports whether a time is so close to the batch that a change could belong to it.
+// IsAround reports whether a change at the given time would be close enough to the batch to belong to it.
 func (b *Batch) IsAround(at time.Time) bool {
 	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
 }
 
-// HasSpared reports whether the client that made the batch has certainly not committed to a group of the broker. The group's
-// stored events can prove that, because the history records each commit that comes from another client than the previous commit:
-// see history.Habit.
+// HasSpared reports whether the client that made the batch has certainly not committed to a given group, which the broker owns.
+// The argument is that group's stored events. They can prove this, because the history records a commit whenever the committing
+// client changes: see history.Habit.
 func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	tool := b.Changes[0].Sender().ClientID
 	for _, e := range events {

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// BeforeRefusals returns the last known offsets that a group had before the time began, when a producer with refused commits
-// began its work. The group may have reached all offsets of a refused commit even earlier. In that case, the result has the
+// BeforeRefusals returns the last known offsets that a group had before the time began. That is when a producer whose commits
+// kcoord refused began its work. If the group had already reached all offsets of a refused commit by then, the result has the
 // offsets from before the group reached them.
 //
 // If a later event sets a lower offset, the result has that lower offset, because a transaction can take back an auto-commit. The
@@ -40,8 +40,8 @@ func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]
 	return offsets
 }
 
-// countBefore returns the number of events that came before the group reached all offsets in refused for the last time. It
-// returns len(events) if the group has not reached them.
+// countBefore finds the last point at which the group went from being below some offset in refused to having reached all of them.
+// It returns the number of events before that point, or len(events) if the group has not reached all these offsets.
 func countBefore(events []history.Event, refused map[Partition]int64) (count int) {
 	notReached := maps.Clone(refused)
 	for i, e := range events {

@@ -10,8 +10,8 @@ import (
 // Choice lists the batches to reverse in an undo for many groups, oldest first. It is zero if the history has no such batch.
 type Choice struct {
 	Batches []*Batch
-	// Nearby lists the batches that may belong to the same command as the chosen one. Later lists the other batches that came
-	// after it. The undo reverses neither list.
+	// Nearby lists the batches that may belong to the same command as the chosen batch. Later lists the other batches that came
+	// after the chosen batch. The undo reverses neither list.
 	Nearby, Later []*Batch
 
 	// Unclear says why the operator must choose among Candidates. The other fields are zero then.
@@ -98,7 +98,7 @@ func (b *Batch) IsClear() bool {
 // ChooseAt chooses the batch that contains a change made at the given time.
 func ChooseAt(all []*Batch, at time.Time) Choice {
 	var found []*Batch
-	for _, unit := range []time.Duration{time.Millisecond, time.Second} { // the page shows whole seconds
+	for _, unit := range []time.Duration{time.Millisecond, time.Second} { // also try whole seconds, because the web page shows times that way
 		found = filter(all, func(b *Batch) bool {
 			return b.isSelected() && b.has(func(c GroupChange) bool { return c.At.Truncate(unit).Equal(at) })
 		})

@@ -31,7 +31,7 @@ func (c *Clock) Add(events []history.Event) {
 		case at.Before(e.At):
 			c.addRepeated(at, e.At)
 		default:
-			for _, change := range e.Changes { // an ordinary commit leaves its time only here
+			for _, change := range e.Changes { // an ordinary commit has no event, so its time shows only in the next change's Before
 				if committed := change.Before.Committed; e.IsOrdered() && change.IsDated && committed.After(e.At) && !committed.After(c.Now) {
 					c.addRepeated(e.At, committed)
 				}
@@ -54,9 +54,11 @@ func (c *Clock) MayBeTooLate(at time.Time) bool {
 	return at.After(c.Now) || slices.ContainsFunc(c.repeated, func(s span) bool { return at.After(s.from) && !at.After(s.to) })
 }
 
-// CanSplitAt reports whether the timestamps show reliably which events came before the past time at. After the system clock was
-// set back, it runs through the same period twice, and timestamps in that period are unreliable. Timestamps in an equally long
-// period before it are unreliable too, because the clock was already ahead by at least that much.
+// CanSplitAt reports whether the timestamps show reliably which events came before the time at, which is in the past.
+//
+// After the system clock is set back, it runs through the same period twice, so timestamps in that period are unreliable.
+// Timestamps in an equally long period before the repeated one are unreliable too, because the clock was already ahead by at
+// least that much.
 func (c *Clock) CanSplitAt(at time.Time) bool {
 	isNear := func(s span) bool { return at.Sub(s.from).Abs() <= s.to.Sub(s.from) }
 	return at.After(c.undatedUntil) && !slices.ContainsFunc(c.repeated, isNear)

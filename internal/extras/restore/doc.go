@@ -38,11 +38,12 @@
 //	goes much further than usual, or is its sender's only one        Jump or SingleCommit  ordinary or suspicion
 //	any other                                                        no event
 //
-// Only facts become Mistakes, and thus findings. A change that an operator has confirmed is none, but an undo still finds it.
+// Only facts become Mistakes, and thus findings. A change that an operator has confirmed is not a Mistake, but an undo still
+// finds it.
 //
-// Undo reverses the latest change only if no other one can be meant: see history.Doubt.
+// Undo reverses the latest change only if the operator cannot mean another change: see history.Doubt.
 //
-// # Groups that an undo of many may miss
+// # Groups that an undo of many groups may miss
 //
 // The plan names a group as possibly missing if:
 //

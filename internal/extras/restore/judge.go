@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Evidence are the kinds of stored events that Judge needs.
+// Evidence lists the kinds of stored events that Judge needs.
 var Evidence = append([]history.Kind{history.Committed, history.Taken, history.GivenBack, history.Restored, history.Gap}, Changes...)
 
 // LogStarts returns the first position in each partition of the given topics. It leaves out the partitions whose first position
@@ -59,7 +59,7 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 	judged = slices.Grow(judged, len(events))
 	for i, e := range events {
 		switch ms := review(moves[i]); {
-		case e.Kind == history.OffsetsExpired: // an expiry is routine, so the operator may mean an earlier accident
+		case e.Kind == history.OffsetsExpired: // an expiry is routine, so an operator who asks for an undo may mean an earlier accident
 			e.Doubt = history.Likely
 		case e.Origin() == history.PastRefused:
 			e.Kind = history.Jump
@@ -119,8 +119,8 @@ func findDeleted(tracks map[Partition]track, starts LogStarts) {
 	}
 }
 
-// addStarts goes through the log start offsets that are stored in the events. It attaches each one to the commit's change that
-// moved the group's offset past it.
+// addStarts goes through the log start offsets that are stored in the events. For each start offset, it finds the change that
+// moved the group's offset past it, and sets that change's fields start and crossesStart.
 func addStarts(tracks map[Partition]track, events []history.Event) {
 	for _, e := range events {
 		for _, s := range e.Starts {
@@ -168,7 +168,7 @@ func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	switch {
 	case v.any(func(m *move) bool { return m.isWhileEmpty }):
 		e.Kind = history.Reset
-		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an undo may mean both
+		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an operator who asks for an undo may mean this reset and the previous one
 			e.Doubt = history.Likely
 		}
 		return e
@@ -250,7 +250,7 @@ func (v review) ofConsumer(e history.Event) history.Event {
 	case v.any((*move).isBack):
 		e.Kind = history.Rewind
 		isFar, wentOn := v.any((*move).isFarBack), v.any(func(m *move) bool { return m.wentOn })
-		if !isFar || wentOn { // a job also goes back when it starts from its checkpoint
+		if !isFar || wentOn { // the rewind may be normal: a job goes back when it restarts from its checkpoint
 			e.Doubt = history.Likely
 		}
 		// The commit may come from a tool with the consumer's client id. In that case, the offsets that it moved forward are part
@@ -260,7 +260,7 @@ func (v review) ofConsumer(e history.Event) history.Event {
 	case v.any((*move).hasPassedLost), v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
 		e = v.pastDeleted(e)
 		e.Changes = v.changes(func(m *move) bool { return m.crossesStart || m.isLone || m.isJump })
-		if v.any(func(m *move) bool { return m.isLone && !m.crossesStart }) { // a tool, or a backlog
+		if v.any(func(m *move) bool { return m.isLone && !m.crossesStart }) { // this advance may come from a tool, or from a consumer that has read a backlog
 			e.Doubt = max(e.Doubt, history.Likely)
 		}
 	case v.any(func(m *move) bool { return m.isJump }):
@@ -268,7 +268,7 @@ func (v review) ofConsumer(e history.Event) history.Event {
 		if v.isRunningMember() || !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {
 			e.Doubt = history.Possible
 		}
-		e.Changes = v.changes((*move).isForward) // a smaller skip cannot be told from progress
+		e.Changes = v.changes((*move).isForward) // keep all forward changes, because a smaller skip in another partition looks like progress
 	case v.any(func(m *move) bool { return m.isLone }):
 		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.CameOnce
 	case v.any(func(m *move) bool { return m.isOtherSender }):
@@ -308,9 +308,9 @@ func (m *move) resumesAfterTool() bool {
 	return m.followsTool && (m.event.Sender().IsMember() || (m.step()/2 <= m.expected && !m.dropsEpoch()))
 }
 
-// isFarBack reports whether an offset goes back several times as far as an ordinary commit advances it. It is false in the two
-// cases in which consumers go back by themselves. One is a late commit after a rebalance. The other is a job that keeps its
-// offsets elsewhere, and overwrites a reset.
+// isFarBack reports whether an offset goes back several times as far as an ordinary commit advances it. This excludes two cases
+// in which consumers go back by themselves. A late commit after a rebalance goes back only a little. And a job that keeps its
+// offsets elsewhere may overwrite a reset, so a change directly after a reset never counts.
 func (m *move) isFarBack() bool {
 	return m.isBack() && !m.followsReset && m.step()/history.JumpFactor >= m.usual
 }

@@ -9,7 +9,7 @@ import (
 
 // Mistake is a change of offsets that was certainly not a consumer's ordinary work (history.Fact), and that no operator has
 // reversed or confirmed. Its Result describes what an undo would do. If the change skipped records, the Mistake also includes the
-// resets that directly follow it, because only an undo of the skip recovers those records.
+// resets that directly follow it, because an undo of those resets alone would not recover the records.
 type Mistake struct {
 	Result
 	// IsDefault means that Undo would choose this mistake. HasUniqueTime means that UndoAt can find it by the time Reverses.At
@@ -54,7 +54,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 			continue
 		}
 		r := c.reverse(current)
-		if c.isPartlyReversed && len(r.Targets) == 0 { // the consumers had caught up in the other partitions
+		if c.isPartlyReversed && len(r.Targets) == 0 { // the change was reversed in some partitions, and the consumers have caught up in the others
 			continue
 		}
 		found = append(found, Mistake{
@@ -90,8 +90,8 @@ type openChanges []*openChange
 // openChange is the part of a possible mistake that affects one partition, as long as no later change has reversed it there.
 type openChange struct {
 	*candidate
-	included    []int64 // the offsets before the later resets that it includes
-	offset      int64   // after the latest of them
+	included    []int64 // the partition's offset before each later reset that was merged into this change
+	offset      int64   // the offset after this change, or after the latest merged reset
 	wasDeletion bool
 }
 
@@ -141,11 +141,11 @@ func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Off
 
 func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 
-// include merges the later reset c into this change, for partition p, and reports whether it did. This change must be recent, and
-// must have skipped records or deleted the offset. Consumers must not have committed in between. An undo of a merged reset is
-// merged too.
+// include merges the later reset c into the change o, for partition p, and reports whether it did. It merges c if o is recent, o
+// has skipped records or deleted the offset, and no consumer has committed in between. It also merges an undo of a reset that it
+// has merged before.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
-	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // a cure ends that one, but not the reset
+	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // a cure ends a PastRefused mistake, but must not end the later reset too
 		return false
 	}
 	own, m := o.moves[p], c.moves[p]
@@ -163,14 +163,14 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 	}
 	o.moves[p] = own
 	delete(c.moves, p)
-	if len(c.moves) == 0 { // otherwise the reset stays a mistake of its own, which a dismissal of this one must not end
+	if len(c.moves) == 0 { // if c still has other partitions, it stays a separate mistake, which a dismissal of o must not end
 		o.ids = append(o.ids, c.ids...)
 	}
 	return true
 }
 
-// returnsTo finds the earlier change that c reverses in partition p, by setting the offset that the partition had before it. It
-// returns the index of that change, or len(o) if there is none.
+// returnsTo returns the index of the earlier change that c reverses in partition p, or len(o) if there is none. c reverses a
+// change if it sets the offset that the partition had before that change.
 func (o openChanges) returnsTo(c *candidate, p Partition, since time.Time) int {
 	if !c.mayBeMistake() && c.Kind != history.Reset { // a consumer that catches up reverses nothing
 		return len(o)
@@ -204,7 +204,7 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 	if o[len(o)-1].Origin() == history.PastRefused && resetsBack && isFarEnough {
 		return true
 	}
-	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // to the log's range
+	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // an undo or a restore clamps its target to the log's range
 	skipsNothing := 0 <= to && to < last.Before.Offset
 	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0
 	isAtPassedStart := slices.ContainsFunc(o[len(o)-1].Starts, func(s history.LogStart) bool {

@@ -19,8 +19,8 @@ type Target struct {
 	history.Position
 	// KnownAt is a time at which the partition had this position.
 	KnownAt time.Time
-	// IsSample means that the position comes from a periodic sample. So at the requested time, the group may already have had a
-	// higher offset.
+	// IsSample means that the position is only the last one known before the requested time, for example from a periodic sample.
+	// So at the requested time, the group may already have had a higher offset.
 	IsSample bool
 	// IsStart means that the target is the start of the log. The other fields are then meaningless.
 	IsStart bool
@@ -36,8 +36,8 @@ type Result struct {
 	Continued []Partition
 	// These partitions get no target.
 	CaughtUp []Partition // the change moved them back, and the consumers have read those records again
-	Created  []Partition // the change gave them their first offset, and the consumers have gone on
-	Unknown  []Partition // At does not know their positions
+	Created  []Partition // the change gave them their first offset, and consumers have moved it since
+	Unknown  []Partition // the function At does not know their positions at the requested time
 	// Candidates lists the changes that the operator may mean, oldest first, if Undo cannot choose one. The other fields are zero
 	// then.
 	Candidates []history.Event
@@ -71,9 +71,9 @@ func hasNoAuthor(e history.Event) bool {
 // Deleted returns the last offsets that a group had before its latest deletion or expiry. Result.Reverses is zero if the group
 // was never deleted and has never expired.
 //
-// Offsets expire one by one before their group does, and a group without offsets expires soon. So Deleted searches backward from
-// the group's end for the last offsets that the group lost, and adds the offsets that expired earlier. The broker does not say
-// why it has removed an offset, so every removal without a known author may be an expiry.
+// A group's offsets expire one by one, and the group itself expires soon after the last of them. So Deleted searches backward
+// from the group's deletion or expiry for the last offsets that the group lost, and adds the offsets that expired earlier. The
+// broker does not say why it has removed an offset, so every removal without a known author may be an expiry.
 func Deleted(events []history.Event, current map[Partition]int64) Result {
 	r := Result{Targets: map[Partition]Target{}}
 	lost, isSeen := map[Partition]history.Change{}, map[Partition]bool{}
@@ -87,7 +87,7 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 		}
 		isSameStep := e.Kind == last.Kind && e.At.Equal(last.At)
 		if last.Kind != 0 && isEnd(e) && !isSameStep {
-			break // an earlier group of the same id
+			break // e ended an earlier group with the same id
 		}
 		counts := last.Kind == 0 || isSameStep || (mayBeExpiry(e) && mayBeExpiry(last))
 		for _, c := range e.Changes {
@@ -111,8 +111,8 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 }
 
 // Missing returns the partitions that have lost their offsets, and that r does not restore. The argument r is a result of Undo or
-// Deleted. Missing normally ignores offsets that were lost before the change r.Reverses. It includes them if that change also
-// removed offsets, because offsets expire one by one.
+// Deleted. Offsets that were lost before the change r.Reverses count only if that change also removed offsets. They may then
+// belong to the same loss, because offsets expire one by one.
 func Missing(events []history.Event, r Result, current map[Partition]int64) []Partition {
 	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
 	missing := map[Partition]bool{}

@@ -13,37 +13,37 @@ import (
 type move struct {
 	*history.Change
 	event *history.Event
-	// next is the position before the partition's next change, or else its current one.
+	// next is the partition's position before its next change. If there is no next change, it is the current position.
 	next history.Position
 
-	wentOn     bool // its sender has committed again, as the same member or on the same connection
-	isOutsider bool // its sender is no member of a group that has had members, and has made only a few commits
+	wentOn     bool // the sender has committed again, as the same member or on the same connection
+	isOutsider bool // the sender is not a member, although the group has had members, and it has made only a few commits
 	// isWhileEmpty means that this commit was made while the group had no members, although members normally commit the
 	// partition's offset.
 	isWhileEmpty    bool
-	replacesMembers bool     // like isWhileEmpty, but its sender has gone on like a consumer
-	isSecondTry     bool     // the previous change was such a commit, too
+	replacesMembers bool     // like isWhileEmpty, but the sender has kept committing like a consumer
+	isSecondTry     bool     // both this change and the previous one were commits to an empty group (see isWhileEmpty)
 	toolRun         *toolRun // nil unless its sender has a tool's client id
 
-	usual    int64 // the records in an ordinary commit; 0: unknown
-	pace     int64 // like usual, but at least the steps directly before and after this one
-	expected int64 // like pace, but with the backlog after a pause
+	usual    int64 // how many records an ordinary commit advances the offset; 0: unknown
+	pace     int64 // usual, raised to the advance of the sender's commits directly before and after this one
+	expected int64 // pace, raised to the estimated number of records that arrived since the previous commit
 	// These flags explain why a commit may advance the offset unusually far. isRereading means that the consumer reads records
 	// again. followsReset means that this is its first commit after a reset.
 	isRereading, followsReset bool
 	followsTool               bool              // like followsReset, but the state machine has already recorded a Reset or a deletion
 	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
-	isJump                    bool              // it goes much further than before and after
-	isLone                    bool              // it has a consumer's client id, but its sender has come once
-	isOtherSender             bool              // like isLone, but its step is ordinary
-	mayBeRetry, isOneStep     bool              // it goes back by a few commits, or by one
-	isMadeUp                  bool              // the consumer has since reached its previous offset
-	isMinor                   bool              // the consumers have since read more records than it has passed
-	crossesStart              bool              // its offset was before the present start of the log, and is now after it
-	start                     *history.LogStart // the start that it has passed at its time, or nil
+	isJump                    bool              // the commit advances the offset much further than the commits before and after it
+	isLone                    bool              // a large advance with a consumer's client id, by a sender that has committed only once
+	isOtherSender             bool              // like isLone, but the advance may have an ordinary size
+	mayBeRetry, isOneStep     bool              // the offset goes back by the size of a few commits (mayBeRetry), or of one (isOneStep)
+	isMadeUp                  bool              // the offset went back, but the consumer has since reached its previous offset again
+	isMinor                   bool              // the offset has since advanced by more records than this change has passed
+	crossesStart              bool              // the change moves the offset past the log's start offset, either the current one or the stored one in start
+	start                     *history.LogStart // the log start offset that the change passed, as recorded at that time, or nil
 }
 
-// isForward is false for the first commit of a partition.
+// isForward reports whether the change advances an existing offset. It is false for the first commit of a partition.
 func (m *move) isForward() bool { return 0 <= m.Before.Offset && m.Before.Offset < m.After.Offset }
 func (m *move) isBack() bool    { return m.After.Offset < m.Before.Offset }
 func (m *move) isFirst() bool   { return m.Before.Offset < 0 }
@@ -73,22 +73,22 @@ func (t track) link(current *history.Position) {
 		m.next = m.After
 		if i+1 < len(t) {
 			next := t[i+1]
-			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // despite a restart
+			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // holds even if kcoord restarted between the two commits
 			hasSameSession := next.event.IsCommit && next.Committer == history.SameCommitter
 			m.next, m.wentOn = next.Before, isSame || hasSameSession
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
 		}
 		// A commit by another client would have left an event in the history. So if the offset has advanced without an event, the
-		// same client has committed again. That does not hold after a Reset: trimming may have removed the later events, because
-		// it keeps a Reset longer.
+		// same client has committed again. That does not hold after a Reset. The history keeps a Reset longer than other events,
+		// so it may already have dropped the later ones.
 		hasFurtherCommits := m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
 		m.wentOn = m.wentOn || hasFurtherCommits
 	}
 }
 
-// findOutsiders finds the commits of tools in a partition that members have committed before. A script or a web page may keep its
-// connection for several resets, so a second or third commit does not make it a consumer.
+// findOutsiders sets isOutsider for the commits of tools in a partition that members have committed before. A sender with two or
+// three commits still counts as a tool, because a script or a web page may keep its connection for several resets.
 func (t track) findOutsiders() {
 	const mostCommits = 3
 	for i, m := range t {
@@ -157,9 +157,10 @@ const (
 )
 
 // findConsumers adds the clients that count as consumers of the partition to the map consumers. A client counts if it has
-// committed several times on one connection, or has reconnected many times to commit. If no client has kept committing, the
-// client of the partition's first commit counts. For a group at the broker, that is the first commit that is still in the
-// broker's log.
+// committed several times on one connection, or has reconnected many times to commit.
+//
+// If no client has kept committing, the client that made the partition's first commit counts. For a group at the broker, the
+// first commit is the oldest one that is still in the broker's log.
 func (t track) findConsumers(consumers map[client]bool) {
 	var visitors []client
 	var latest client
@@ -223,7 +224,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 			continue
 		}
 		isTool := hasToolID(m.event)
-		if usual == unknown && m.isOutsider && !isTool { // only a group that has had members records such a Reset
+		if usual == unknown && m.isOutsider && !isTool { // a commit is stored as a Reset without a tool's client id only if the group has had members
 			usual = members
 		}
 		keepsClientID := m.Committer == history.SameCommitter || m.Committer == history.NewSession
@@ -233,12 +234,13 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 		m.replacesMembers = usual == members && !isVisitor && m.event.Kind == history.Reset && m.event.Source != history.BrokerPoll
 		switch {
 		case m.event.Sender().IsMember():
-			if usual == unknown || !isVisitor { // a tool can join, too
+			if usual == unknown || !isVisitor { // a tool can also join the group, so a member that is no known consumer proves little
 				usual = members
 			}
 		case usual == members && isVisitor:
-			// A poll can miss a member that joins, commits and leaves between two polls. But a member would keep committing
-			// leader epochs. So a polled commit counts only if it moves the offset back or drops the leader epoch.
+			// A poll of the broker can miss a member that joins, commits and leaves between two polls, so the group may only seem
+			// empty. But such a member's commit would include a leader epoch. So a polled commit gets isWhileEmpty only if it
+			// moves the offset back or drops the leader epoch.
 			m.isWhileEmpty = m.event.Source != history.BrokerPoll || m.isBack() || m.dropsEpoch()
 			m.isSecondTry = i > 0 && t[i-1].isWhileEmpty && t[i-1].After.Offset == m.Before.Offset
 		case isTool && (isFirstKnownClient || !isVisitor):
@@ -256,7 +258,7 @@ func (m *move) dropsEpoch() bool {
 	return m.Before.LeaderEpoch >= 0 && m.After.LeaderEpoch < 0 && !IsPurged(m.Topic)
 }
 
-// minRateTime is the shortest time over which a rate means anything.
+// minRateTime is the shortest period over which backlog measures a rate of records. A shorter period gives no useful rate.
 const minRateTime = 10 * time.Second
 
 // backlog estimates how many records arrive in the partition within the duration in. It takes the rate from the progress that the
@@ -273,7 +275,7 @@ func (m *move) backlog(in time.Duration) int64 {
 // move.expected, and the flags that depend on them, such as move.isJump.
 func (t track) measure(isConsumer func(*move) bool) {
 	var usual, highest int64
-	var steady *move // the latest move whose sender has gone on for some time
+	var steady *move // the latest change after which the consumer has advanced for long enough to measure a rate
 	for i, m := range t {
 		if i > 0 {
 			m.followsReset = !isConsumer(t[i-1]) && t[i-1].event.Kind != history.Taken && t[i-1].After.Offset == m.Before.Offset
@@ -311,9 +313,9 @@ func (t track) measure(isConsumer func(*move) bool) {
 		switch progress := m.next.Offset - m.After.Offset; {
 		case m.isForward() && !m.isJump && !m.isRereading && !m.followsReset:
 			usual = cmp.Or(usual, m.step())
-		case m.event.Origin() == history.FirstCommit: // no step was larger
+		case m.event.Origin() == history.FirstCommit: // no single commit can have advanced further than the whole progress
 			usual = max(progress, 0)
-		case m.isFirst() && progress > 0: // for a watched group, a larger first step would have had an event
+		case m.isFirst() && progress > 0: // in a watched group, an advance of more than MinJump would have had its own event
 			usual = min(progress, history.MinJump)
 		}
 	}
@@ -327,7 +329,7 @@ func (t track) hasSuccessor(i int) bool { return t[i].wentOn || i+1 < len(t) && 
 
 // findOtherSenders sets isOtherSender for the commits that may come from a tool that uses the consumer's client id. It marks a
 // commit if a new sender makes it and never commits again. In addition, the previous sender must have committed repeatedly, or
-// its commit must be marked too.
+// the previous commit must have isOtherSender too.
 func (t track) findOtherSenders() {
 	if t.oftenCommitsOnce() {
 		return
@@ -371,8 +373,8 @@ func (m *move) leadsTo(next *move) bool {
 		clientOf(m.event) == clientOf(next.event) && next.Committer != history.NewSession
 }
 
-// stepAfter returns how far the client of t[i] advanced the offset with its next commit. If the track has no such commit, the
-// result is 0. But if the size of a usual commit is unknown too, the result is the client's whole progress after t[i].
+// stepAfter returns how far the client of t[i] advanced the offset with its next commit. If the track has no such commit, it
+// normally returns 0. But if the size of a usual commit is unknown too, it returns the client's whole progress after t[i].
 func (t track) stepAfter(i int) int64 {
 	m := t[i]
 	if i+1 < len(t) && m.leadsTo(t[i+1]) && t[i+1].isForward() {
@@ -406,8 +408,8 @@ func (t track) excuseBursts() {
 }
 
 // hasPassedLost reports whether the offset before this change is known to have been below the partition's start offset. If kcoord
-// saw that start offset only just after the commit, the commit must also advance unusually far. Otherwise it may come from a
-// consumer that has read the oldest records just before their deletion.
+// saw that start offset only just after the commit, the commit must also advance unusually far. A smaller advance may come from a
+// consumer that read the oldest records just before their deletion.
 func (m *move) hasPassedLost() bool {
 	isUnexplained := m.isLarge() && !m.isRereading && !m.followsTool
 	return m.start != nil && (m.start.WasSeenBefore || isUnexplained)
@@ -421,8 +423,8 @@ func (m *move) isPastDeleted() bool {
 }
 
 // mayBePastDeleted reports whether a commit is suspicious enough to be compared with the current start offset of its partition.
-// Most commits are not. Retention keeps advancing the start offset, so for any commit it will at some time lie between the old
-// and the new offset.
+// Comparing all commits would give false alarms: retention keeps advancing the start offset, so at some time it lies between the
+// old and the new offset of any commit.
 func (m *move) mayBePastDeleted() bool {
 	isRunningMember := m.event.Sender().IsMember() && m.Committer == history.SameCommitter
 	return m.event.IsCommit && m.isForward() && m.isLarge() && !isRunningMember && !IsPurged(m.Topic)

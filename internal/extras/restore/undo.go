@@ -22,8 +22,8 @@ const (
 	// as one change if they are at most this far apart. The time is long, because a consumer commits for a partition only after
 	// the next record arrives there.
 	maxQuietTime = 24 * time.Hour
-	// maxOpen is how many changes are searched for the one that a request belongs to. The requests of several changes can be
-	// interleaved.
+	// maxOpen is how many changes changesIn searches to find the change that a request belongs to. One is not enough, because the
+	// requests of several changes can be interleaved.
 	maxOpen = 8
 	// maxCandidates limits Result.Candidates.
 	maxCandidates = 20
@@ -51,9 +51,9 @@ func isBurst(e history.Event) bool {
 // choose returns the undo of one change if it is clear which change the operator wants to undo. Otherwise it returns the
 // candidates. The slice all must be ordered from the newest change to the oldest.
 func choose(all []*change, current map[Partition]int64) Result {
-	var open []int // the changes that have left something to undo
+	var open []int // the indexes of the changes that still have something to undo
 	for i, c := range all {
-		if c.Origin() == history.NewerAtBroker { // it only repeats the consumers' work
+		if c.Origin() == history.NewerAtBroker { // this change only adopted the consumers' own progress from the broker
 			continue
 		}
 		isRedo := c.Origin() == history.Undone && i > 0 // an undo is a candidate only while it is the latest change
@@ -83,10 +83,11 @@ func choose(all []*change, current map[Partition]int64) Result {
 	return candidates(all, open)
 }
 
-// oldestCoversAll reports whether it is safe to undo the oldest candidate, whichever candidate the operator had in mind. The
-// oldest candidate must be certain, and all others must be weak suspicions (history.Possible) within maxIncident of it. Its undo
-// must also skip no record. So it must neither advance nor delete an offset, and must go back at least as far as the undo of any
-// other candidate.
+// oldestCoversAll reports whether it is safe to undo the oldest candidate, whichever candidate the operator had in mind.
+//
+// The oldest candidate must be certain, and all others must be weak suspicions (history.Possible) within maxIncident of it. In
+// addition, the undo must skip no record. So the undo must neither advance nor delete an offset, and must go back at least as far
+// as the undo of any other candidate.
 func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
 	oldest := all[open[len(open)-1]]
 	if oldest.Doubt != history.Certain {
@@ -123,7 +124,7 @@ func UndoAt(events []history.Event, at time.Time, current map[Partition]int64) R
 		return found
 	}
 	found := find(at.Equal)
-	if found == nil { // the page shows whole seconds
+	if found == nil { // try whole seconds, because the web page shows times that way
 		found = find(func(t time.Time) bool { return t.Truncate(time.Second).Equal(at) })
 	}
 	if len(found) == 1 {
@@ -157,8 +158,8 @@ func reverseOne(all []*change, i int, current map[Partition]int64) Result {
 type change struct {
 	history.Event
 	moves map[Partition]history.Change
-	times []time.Time       // of the requests, newest first
-	ids   []history.EventID // of the requests
+	times []time.Time       // the times of the requests, newest first
+	ids   []history.EventID // the ids of the requests' events
 }
 
 func (c *change) first() time.Time { return c.times[len(c.times)-1] }
@@ -248,15 +249,15 @@ func (c *change) includes(e *change) bool {
 		return false
 	case bothAre(history.Rewind):
 		return true
-	case bothAre(history.Rewind, history.Reset) && c.Sender().IsMember() && *c.Sender() == *e.Sender(): // a tool goes far back in only some partitions
+	case bothAre(history.Rewind, history.Reset) && c.Sender().IsMember() && *c.Sender() == *e.Sender(): // one tool's reset may go far back in only some partitions, and look like a rewind in the others
 		return true
 	case bothAre(history.Rewind, history.Reset) && c.isUnknownMembersRewind() && e.isUnknownMembersRewind():
 		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
 		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
-	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // a plan takes several requests there
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // at the broker, one plan takes several requests
 		return c.HasSameCause(&e.Event)
-	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send one request for a group
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send only one request for a group, so these are two changes
 		return false
 	}
 	return c.Kind == e.Kind && c.HasSameCause(&e.Event)
@@ -279,7 +280,7 @@ func (c *change) reverse(current map[Partition]int64) Result {
 			now = history.None
 		}
 		switch {
-		case before < 0 && c.Origin() == history.PastRefused: // without an offset, auto.offset.reset could skip the records again
+		case before < 0 && c.Origin() == history.PastRefused: // go to the log's start, because without an offset, auto.offset.reset could skip the records again
 			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
 			continue
 		case now == after:

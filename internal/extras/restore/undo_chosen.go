@@ -57,13 +57,13 @@ func UndoChosen(events []history.Event, times []time.Time, isSelected func(Parti
 // changes have already undone or replaced that change.
 type fate struct {
 	history.Change
-	between                  []int64 // the offsets between several chosen changes
+	between                  []int64 // if several changes are chosen, the offset before each one except the first
 	isUndone, isChangedAgain bool
-	mayHaveReturned          bool // the latest change went back to Before, but the coordinator may not serve it
+	mayHaveReturned          bool // the latest change set the offset Before again, but it may not have taken effect at the coordinator
 }
 
-// confirmsReturn reports whether an unconfirmed commit of the offset from before the chosen change has taken effect at the
-// coordinator. The proof is that the current offset is that old one, or is above it but still below the one that the change set.
+// confirmsReturn reports whether an unconfirmed commit that restores the offset Before has taken effect at the coordinator. It
+// has if the current offset, now, equals Before, or lies between Before and the higher offset After.
 func (f *fate) confirmsReturn(now int64) bool {
 	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }
@@ -86,13 +86,13 @@ func (f *fate) follow(later *change, m history.Change) {
 	case m.After.Offset == f.Before.Offset:
 		f.isUndone, f.isChangedAgain = true, false
 	case later.Standing == history.Ordinary, later.Sender().IsMember():
-	case !later.Since.IsZero() && !isConfirmed && m.After.Offset == f.After.Offset: // the coordinator has kept the chosen change
+	case !later.Since.IsZero() && !isConfirmed && m.After.Offset == f.After.Offset: // the offset is again the one that the chosen change set, so the coordinator has kept that change
 		f.isChangedAgain = false
-	case isUndo && m.After.Offset == f.After.Offset: // it has reversed a later change, or the first undo
+	case isUndo && m.After.Offset == f.After.Offset: // this undo has reversed a later change or an earlier undo, so the chosen change is in effect again
 		f.isUndone, f.isChangedAgain = false, false
 	case isUndo && slices.Contains(f.between, m.After.Offset):
 		f.After = m.After
-	case isUndo && !f.isChangedAgain: // the log no longer had the old offset
+	case isUndo && !f.isChangedAgain: // the undo has set another offset, because the log no longer had the old one
 		f.isUndone = true
 	default:
 		f.isChangedAgain, f.mayHaveReturned = true, false

@@ -33,8 +33,8 @@ type Connected struct {
 	Client
 	Software    string // name and version of the client's library (KIP-511); "" if unknown
 	Connections int
-	Since       time.Time // the first request of the oldest connection
-	IsOld       bool      // one of the connections has sent an old request
+	Since       time.Time // when the oldest connection sent its first request
+	IsOld       bool      // one of the connections has sent a request version that Kafka 4 has removed
 }
 
 // Merge combines the connections that have the same client and software, and sorts them by client. It reorders its

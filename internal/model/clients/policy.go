@@ -13,8 +13,8 @@ const (
 // Policy decides whether kcoord serves the old request versions that Kafka 4 has removed. Its values are "allow", "warn" and
 // "deny". The zero Policy allows all requests.
 type Policy struct {
-	Default string            // legacy.clients
-	ByID    map[string]string // legacy.clients.ids
+	Default string            // the setting legacy.clients
+	ByID    map[string]string // exceptions by client id, from the setting legacy.clients.ids
 }
 
 // Decide returns how the policy treats old requests from the given client id.

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxUsages limits the size of a Registry. A usage takes less than 1 KB.
+	// maxUsages limits the number of entries in a Registry. Each takes less than 1 KB.
 	maxUsages = 10_000
 	// warnInterval is the time between two warnings about the same usage.
 	warnInterval = 10 * time.Minute
@@ -28,7 +28,7 @@ type Usage struct {
 	FirstSeen, LastSeen time.Time
 	Requests            int64 // including the denied ones
 	Denied              int64
-	Outcome             Outcome // of the latest request
+	Outcome             Outcome // the outcome of the latest request
 
 	warnedAt time.Time
 }

@@ -2,7 +2,7 @@ package entity
 
 // Member says which topics a member of a group reads.
 type Member struct {
-	Topics   []string // that it subscribes to by name
+	Topics   []string // the topics that the member subscribes to by name
 	Pattern  string   // the regular expression that it subscribes to, or ""
 	Assigned []TopicPartitions
 	// MayReadAny means that the member's subscription is unknown.
@@ -18,7 +18,7 @@ type Offset struct {
 	Topic     string
 	Partition int32
 	Offset    int64
-	Committed int64 // in milliseconds since 1970; 0: unknown
+	Committed int64 // the time of the commit, in milliseconds since 1970; 0: unknown
 }
 
 // Pending is a partition for which an open transaction has committed an offset.

@@ -4,8 +4,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // kcoord adds these tagged fields to the ApiVersions responses that its own commands get.
 const (
-	brokerTag   = 0x6b6366 // "kcf": the broker's own levels
-	ownScopeTag = 0x6b6373 // "kcs": UpdateFeatures does not reach the cluster
+	brokerTag   = 0x6b6366 // "kcf": holds the broker's finalized feature levels
+	ownScopeTag = 0x6b6373 // "kcs": present if UpdateFeatures changes only kcoord's records, not the cluster
 )
 
 // AttachBroker adds the finalized features of a broker's response, which may be nil, to kcoord's response.

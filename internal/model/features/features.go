@@ -61,8 +61,8 @@ func Level(versions *kmsg.ApiVersionsResponse, name string) int16 {
 	return 0
 }
 
-// Cause is the value of upgrade.Change.By when kcoord changes its records' version because the cluster's features have changed.
-// No command of kcoord undoes such a change.
+// Cause is a change of the cluster's features that makes kcoord change the version of its records. upgrade.Change.By then holds a
+// Cause. No command of kcoord undoes such a version change.
 type Cause interface {
 	// Undo says how to set the cluster's levels back, or returns "" if that is unknown.
 	Undo() string
@@ -74,12 +74,12 @@ type Step int8
 // The steps.
 const (
 	Check  Step = iota + 1 // like Begin, but stores nothing
-	Begin                  // before the cluster gets the request
-	Follow                 // the cluster has accepted it
-	Cancel                 // the cluster has refused it
+	Begin                  // checks and stores the request, before the cluster gets it
+	Follow                 // changes kcoord's records, after the cluster has accepted the request
+	Cancel                 // drops the request, after the cluster has refused it
 )
 
-// Call is one step of a request.
+// Call asks a Guard to take one Step for a request.
 type Call struct {
 	Step    Step
 	Request Request

@@ -5,7 +5,7 @@ import "time"
 // Obstacle is a reason against a downgrade.
 type Obstacle struct {
 	IsAtBrokers bool
-	Reason      string   // a clause without the names
+	Reason      string   // a clause that states the problem; it does not list Names
 	Names       []string // of groups or transactional ids; may be empty
 	HasMore     bool     // Names is incomplete
 	Remedy      string   // in whole sentences; may be empty

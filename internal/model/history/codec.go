@@ -26,7 +26,7 @@ const (
 	fieldDetail
 	fieldCount
 	fieldChanges   // see appendChanges
-	fieldRebalance // has the fields below
+	fieldRebalance // a nested message with the fields of a Rebalance
 	fieldContexts  // see appendContexts; it follows fieldChanges
 	fieldIsCommit
 	fieldSince
@@ -52,7 +52,7 @@ const (
 	fieldIsInterrupted
 	fieldJoined
 	fieldLeft
-	fieldLeftBecause // follows its fieldLeft
+	fieldLeftBecause // why a member left; it follows that member's fieldLeft
 )
 
 // maxText is the maximum size in bytes of each text in an event. The limit is needed because clients choose some of the texts.

@@ -8,14 +8,14 @@ import (
 // Departure says how a member has lost its place in a group. Unknown fields are empty.
 type Departure struct {
 	Because   string // as in Rebalance.LeftBecause
-	Successor Actor  // a member that has got its partitions
+	Successor Actor  // a member that has taken over the departed member's partitions
 }
 
 // FindDeparture returns how a member last left its group before the time refused, at which one of its commits was refused. events
 // must be the group's Rebalanced and CommitRefused events, the oldest first.
 func FindDeparture(events []Event, memberID string, refused time.Time) (d Departure) {
 	isVacant := false // the member has left, and no later rebalance has ended with members
-	var joined Actor  // the latest member that has joined since
+	var joined Actor  // the latest member that has joined since the departure
 	for _, e := range events {
 		r := e.Rebalance
 		if r == nil {
@@ -51,7 +51,7 @@ func FindDeparture(events []Event, memberID string, refused time.Time) (d Depart
 	return d
 }
 
-// actorOf returns what a rebalance knows about one of its members.
+// actorOf returns what a rebalance event records about one of the group's members.
 func (e *Event) actorOf(memberID string) Actor {
 	for _, a := range [...]Actor{e.By, e.Presumed} {
 		if a.MemberID == memberID {

@@ -9,11 +9,12 @@
 //
 // So a tool's forward reset of an ordinary size has no event in two cases, and an undo cannot find it. Package group decides both.
 //
-// A start or an election forgets who commits. For MaxStartPause, any sender can then pass as the consumer, unless it looks like a
-// tool: it has the client id of a known admin tool, joins the group, or commits to a group whose members have left.
+// First, kcoord forgets who commits when it starts or holds an election. For MaxStartPause, any sender can then pass as the
+// consumer, unless it looks like a tool. A sender looks like a tool if it has the client id of a known admin tool, joins the group,
+// or commits to a group whose members have left.
 //
-// A consumer that uses assign() is known only by its connection. A script passes as that consumer on a new connection if it does
-// all of this:
+// Second, a consumer that uses assign() is known only by its connection. A script passes as that consumer on a new connection if
+// it does all of this:
 //
 //   - It has the consumer's principal, host and client id, and that id is not the default of a common library.
 //   - It commits most of the group's partitions within a minute of the consumer's last commit, without fetching offsets first.

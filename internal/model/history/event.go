@@ -21,22 +21,25 @@ type Event struct {
 	Changes   []Change   // sorted by topic and partition
 	Rebalance *Rebalance // only for the kind Rebalanced
 	Txn       *Txn       // only for the events of a transactional id
-	// IsCommit means that the event is a client's commit. Its Kind is then only a first guess.
+	// IsCommit means that the event is a client's commit. Its stored Kind is then only a first guess, which restore.Judge may
+	// correct.
 	IsCommit bool
 	// Since is the start of the period that the history lacks, for the kinds Restored and Gap. For an event that a poll of the
 	// broker has found, it is the time of the previous poll. Zero means unknown.
 	Since  time.Time
 	Source Source
-	// Presumed replaces By in an event of a group at the broker, because the broker's log does not say who sent a request. It is
-	// the member that had the partitions, or the one that joined or left. For a commit without such a member, it serves only to
-	// tell different senders apart. Never show it as the author.
+	// Presumed is kcoord's guess at the sender, for a group at the broker. It replaces By, because the broker's log does not say
+	// who sent a request. Never show it as the author.
+	//
+	// It is the member that had the partitions, or the member that joined or left. For a commit without such a member, it serves
+	// only to tell different senders apart.
 	Presumed Actor
 	// Successor is set for a refused commit. It is the member that owned one of the commit's partitions when the commit was
 	// refused. It is zero if that is unknown.
 	Successor Actor
-	// Starts lists the log start offsets that an earlier commit has jumped over. The event exists only to store them: it has the
-	// kind Committed, and no changes. restore.Judge attaches the offsets to the earlier commit, and reports that commit as a
-	// Jump.
+	// Starts lists the log start offsets that an earlier commit has jumped over. A stored event with Starts has no other purpose:
+	// it has the kind Committed, and no changes. restore.Judge attaches the offsets to the earlier commit, and reports that
+	// commit as a Jump.
 	Starts []LogStart
 	// Dismisses lists the events that a Dismissal covers. It uses ids instead of a time, so that a wrong clock cannot make it
 	// cover a later event.
@@ -51,7 +54,7 @@ type Event struct {
 	Standing Standing
 }
 
-// EventID tells an event from the others of its group. It is stored, so its formula never changes.
+// EventID identifies an event among the events of its group. Ids are stored, so the formula in Event.ID must never change.
 type EventID int64
 
 // ID returns the id of an event that was read from the history. The id changes when a repetition of the event is counted in the
@@ -71,7 +74,7 @@ const (
 	// Suspicion is a commit that may be an accident. The history shows it, and its Detail says "may have".
 	Suspicion
 	// Ordinary means that a commit looks like a consumer's normal progress. Such a commit is listed only when an operator asks
-	// for an undo. It may need one, because a tool can behave like a consumer.
+	// for an undo. The operator may need to undo it, because a tool can behave like a consumer.
 	Ordinary
 )
 
@@ -79,9 +82,9 @@ const (
 type Source uint8
 
 const (
-	Coordinated Source = iota // kcoord has coordinated the name
-	BrokerLog                 // it has read __consumer_offsets
-	BrokerPoll                // it has compared two answers of the broker, so the event may stand for several
+	Coordinated Source = iota // kcoord was the coordinator, and saw the event itself
+	BrokerLog                 // kcoord has read the event from __consumer_offsets
+	BrokerPoll                // kcoord has compared two answers of the broker, so the event may stand for several changes
 )
 
 // Sender returns the actor that counts as the sender when kcoord judges a commit. That is Presumed for a commit at the broker,
@@ -107,8 +110,8 @@ type Doubt uint8
 
 const (
 	Certain  Doubt = iota
-	Likely         // it is unlike that work
-	Possible       // it may just as well be that work
+	Likely         // the event does not look like a consumer's progress
+	Possible       // the event may just as well be a consumer's progress
 )
 
 // Actor is the client or operator behind an event. Unknown fields are empty. The zero value stands for kcoord itself. But if the
@@ -127,7 +130,7 @@ type Actor struct {
 // Command identifies one run of one of kcoord's own commands. It is zero for other clients, and not verified.
 type Command struct {
 	ID     int64
-	Groups int32 // how many it has tried to change
+	Groups int32 // how many groups the command has tried to change
 }
 
 // Change is the change of one partition's offset. In a periodic sample of the offsets, After is set, but Before is not.

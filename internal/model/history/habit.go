@@ -15,9 +15,9 @@ type Committer struct {
 	session          uint16
 	isMember, isTool bool
 
-	// Only MayContinue uses these two fields. host is a hash of the client's host. mayHaveReconnected is true if two conditions
-	// hold. The client id is neither a tool's nor a library's default. And the client has not fetched offsets on this connection
-	// (see HasFetched).
+	// Only MayContinue uses these two fields. host is a hash of the client's host. mayHaveReconnected is true if the client has
+	// its own client id, and has not fetched offsets on this connection (see HasFetched). The id of a tool and a library's
+	// default id do not count as the client's own.
 	host               uint16
 	mayHaveReconnected bool
 }
@@ -48,7 +48,7 @@ func hash(texts ...string) uint16 {
 	return uint16(h ^ h>>16)
 }
 
-// Commit describes a commit to a Habit.
+// Commit has the facts about a commit that Habit.Follow needs.
 type Commit struct {
 	By Committer
 	At time.Time
@@ -58,7 +58,7 @@ type Commit struct {
 	IsPending bool
 	// HasClientTime means that the client has chosen the time of the offset, as version 1 of OffsetCommit allows.
 	HasClientTime bool
-	// Edit matters only if the offset stays.
+	// Edit says how the commit changes the leader epoch and the metadata. It matters only if the offset stays the same.
 	Edit Edit
 }
 
@@ -73,13 +73,13 @@ func (c *Commit) MayBeOrdinary(causes Cause) bool {
 // selects a tool's Edit. restore.Judge decides later what these commits were.
 //
 // In kcoord's own groups, a Habit is soft state, and the zero value means unknown. For an unknown habit, package group judges the
-// commit as a whole, and leaves out the event if it is ordinary.
+// commit as a whole, and leaves out the event if the commit is ordinary.
 //
-// Two counters limit the events, and each goes down by one in every period. Different causes have different limits, so that a
-// common cause cannot hide a rare one.
+// Two counters of recent events limit the number of further events. Each counter goes down by one in every period. Different
+// causes have different limits, so that a common cause cannot hide a rare one.
 type Habit struct {
-	client, session      uint16 // of the latest Committer; client is 0 if that is unknown
-	step                 Step   // the usual one; it follows a larger step faster than a smaller one
+	client, session      uint16 // copied from the latest Committer; client is 0 if the committer is unknown
+	step                 Step   // the usual advance of a commit; it rises faster than it falls
 	newCommitters, jumps uint8  // the two counters of recent events
 	flags                habitFlags
 }
@@ -145,7 +145,7 @@ const (
 	LooksLikeTool
 	isNewCommitter // another committer has taken over, or a tool commits again
 	isJump         // the step is much larger than the usual one
-	needsContext   // restore.Judge needs the whole commit, but no counter grows
+	needsContext   // restore.Judge needs this commit as context; it counts against no limit
 )
 
 // Follow returns the habit after a commit has changed the offset, and the reasons why the commit needs an event. The argument
@@ -169,7 +169,7 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 		cause = h.causeOf(c, from, to)
 	case from >= 0 && h.isEditOfTool(c):
 		cause = isNewCommitter | LooksLikeTool
-	default: // a consumer repeats the offset of a reset until it reads a record, and must not be taken for its sender
+	default: // keep the committer: a consumer repeats a reset's offset until it reads a record, and must not count as the reset's sender
 		return h, 0
 	}
 	if 0 <= from && from < to && cause&LooksLikeTool == 0 {
@@ -272,7 +272,7 @@ func (h *Habit) Note(causes Cause) {
 }
 
 // IsUnusual reports whether the latest commit must be recorded as an event, even if that commit has not lowered the partition's
-// offset.
+// offset. It is also true for an unknown habit.
 func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
 
 // Context returns the facts that the history stores with a change of the offset, so that the change can be judged later. The
@@ -299,8 +299,8 @@ func SharedHabit(all iter.Seq[*Habit]) (shared Habit) {
 
 // Context is what a partition's Habit knew before a change of the offset. The zero value means that nothing was known.
 type Context struct {
-	Committer Relation // only for a commit
-	Usual     Step     // of the previous commits
+	Committer Relation // how the sender relates to the previous committer; set only for a commit
+	Usual     Step     // how far the previous commits usually advanced the offset
 	// IsDated means that Before.Committed is the time at which the offset took effect, by kcoord's clock.
 	IsDated bool
 }

@@ -32,7 +32,7 @@ type Journal struct {
 // records, and counts the rest in the latest record.
 type run struct {
 	signature [sha256.Size]byte
-	key       Key    // of the latest record
+	key       Key    // the key of the latest record
 	rec       Record // the latest record
 	began     time.Time
 	count     int
@@ -43,7 +43,7 @@ func (j *Journal) Begin(end int64) { j.sequence = uint64(end) }
 
 // Add returns the record of an event, and the effect that reports it. The id must not exceed MaxID.
 func (j *Journal) Add(name entity.Name, e Event) (Record, Written) {
-	if len(e.Changes) > 0 { // a later event must not be counted in a record that begins before this one
+	if len(e.Changes) > 0 { // end the name's runs, so that no later event is counted in a record that begins before this event
 		j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return r.key.Name == name })
 	}
 	return written(j.nextKey(name, e), e, 0)
@@ -61,7 +61,7 @@ func (j *Journal) Repeat(name entity.Name, e Event) (Record, Written) {
 		j.runs = slices.Delete(j.runs, i, i+1)
 	}
 	if r.count++; r.count <= separateRepeats {
-		name.ID = strings.Clone(name.ID) // it may be part of a large request
+		name.ID = strings.Clone(name.ID) // the id may share the memory of a large request
 		r.key, r.rec = j.nextKey(name, e), Record{}
 	} else {
 		e.Count = r.count - separateRepeats + 1

@@ -31,7 +31,7 @@ const RecentSamples Stream = 'r'
 // format of Key, and the limits of the history do not apply to it.
 const Watched Stream = 'w'
 
-// WatchedGroups returns the prefix of the keys that end with the id of a watched group.
+// WatchedGroups returns the key prefix of the watched groups' records. The group's id follows the prefix.
 func WatchedGroups() []byte { return append(Watched.Prefix(), 'g') }
 
 // GroupOfKey returns the id of the group to which a record's key belongs, in any stream. The group determines the record's shard.

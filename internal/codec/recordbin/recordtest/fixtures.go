@@ -134,10 +134,10 @@ func (l *Line) Want() (outcome string, wantJSON json.RawMessage, rewrite string)
 	if l.Kafka.TransactionLogRead.Outcome == Ignored && strings.HasPrefix(l.Type, "UnknownTransactionLog") {
 		return Ignored, nil, "" // Kafka ignores the record when it loads the log, although its decoder fails
 	}
-	if len(l.JSONAsHighest) > 0 { // KIP-915
+	if len(l.JSONAsHighest) > 0 { // kcoord reads a later version like the highest known one (KIP-915)
 		outcome, wantJSON = Decoded, l.JSONAsHighest
 	}
-	if l.Note == "OffsetCommitKey v1 with OffsetCommitValue v5" { // KIP-915, but without JSON in the fixtures
+	if l.Note == "OffsetCommitKey v1 with OffsetCommitValue v5" { // also a later version, but the fixtures have no JSON for it
 		outcome, wantJSON = Decoded, nil
 	}
 	if outcome != Decoded {

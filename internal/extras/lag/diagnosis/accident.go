@@ -22,10 +22,10 @@ type Reset struct {
 	By string // empty: unknown
 	// Cause explains a change that no client has asked for. It is empty for all other changes.
 	Cause string
-	// If CanUndo is set, these numbers cover only the partitions that the undo changes.
-	Back, Forward int64 // in records
-	Deleted       int   // in partitions
-	Rewritten     int   // the partitions that have kept their offset, but not its metadata
+	// The next fields give the size of the change. If CanUndo is set, they cover only the partitions that the undo changes.
+	Back, Forward int64 // how many records the offsets went back, and how many they skipped
+	Deleted       int   // the number of partitions whose offset was deleted
+	Rewritten     int   // the number of partitions in which only the offset's metadata changed
 	// Lost is the number of deleted records that a consumer has skipped. If it is set, Forward counts only the records after the
 	// deleted ones.
 	Lost int64
@@ -40,14 +40,14 @@ type Reset struct {
 	PastRefused *PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
-	Event   string // the value of that command's flag --event; empty: it needs none
+	Event   string // the value for the flag --event of `kcoord offsets undo`; empty if the flag is not needed
 	Earlier int    // the number of other such changes within ResetWindow
 }
 
 // PastRefused describes a commit that may have skipped records whose own commits kcoord has refused.
 type PastRefused struct {
 	IsTransactional bool
-	WithoutOffset   int // the partitions that had no offset before
+	WithoutOffset   int // the number of partitions that had no offset before the commit
 }
 
 // Kind returns the kind of the accident's finding.
@@ -74,7 +74,8 @@ func DismissCommand(group string, k Kind) string {
 	return shell.Command("kcoord groups dismiss %s", group)
 }
 
-// Explain is like the function Explain.
+// Explain returns the text for the accident's finding, and the command that the operator should run next. The text continues a
+// sentence that begins with the group's name.
 func (r *Reset) Explain(group string) (text, command string) {
 	switch {
 	case r.IsGone:

@@ -67,11 +67,12 @@ func (k Kind) IsSevere() bool {
 // builds the text when it is needed.
 type Finding struct {
 	Kind  Kind
-	Since time.Time // it may have begun earlier; zero: unknown
+	Since time.Time // the problem has existed since this time, or longer; zero: unknown
 }
 
-// Urgency is lower for a group that needs attention sooner. Groups with consumers come first, because a dead group may keep its
-// findings for a long time. Healthy groups and then ignored ones come last. The findings are a result of Diagnose.
+// Urgency returns a sort key that is lower for a group that needs attention sooner. Groups with consumers come first, because a
+// dead group may keep its findings for a long time. Healthy groups and then ignored ones come last. The findings must be a result
+// of Diagnose.
 func Urgency(f *Facts, findings []Finding) int {
 	if f.IsIgnored {
 		return math.MaxInt
@@ -88,7 +89,7 @@ func Urgency(f *Facts, findings []Finding) int {
 	case has(NoMembers):
 		class = 1
 	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == WentPastRefused, worst == Deleted:
-		class = 2 // an accident counts without consumers too, because operators stop them for a reset
+		class = 2 // an accident is urgent even in an empty group, because operators stop the consumers for a reset
 	}
 	return class*len(kinds) + worst.Rank()
 }
@@ -102,7 +103,7 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.Lost > 0 {
 		add(LostRecords, f.LostSince)
 	}
-	isRefused := f.isRefused(now) // it explains why the offsets stand
+	isRefused := f.isRefused(now) // refused commits explain why the offsets do not move, so they replace several findings below
 	if isRefused {
 		add(CommitsRefused, f.Refusals.Since)
 	}
@@ -195,14 +196,16 @@ func (f *Facts) hasConsumers(now time.Time) bool {
 // hasOutsiderCommitted reports whether the latest commit to an empty group came from a consumer that assigns its partitions
 // itself.
 func (f *Facts) hasOutsiderCommitted() bool {
-	const slack = time.Second // between the times of a commit and its event
+	const slack = time.Second // the allowed difference between the times of a commit and of its history event
 	return f.Committed.After(later(f.Rebalanced, f.Past.ToolCommit.Add(slack)))
 }
 
 // stuckSince returns the time since which a record has waited in the slowest partition, while the group's offset there has not
-// moved. If no earlier computation has seen the record arrive, stuckSince trusts the record's timestamp, because operators must
-// get the finding at their first look. If a record with an old timestamp has only just arrived, the consumer's next commit ends
-// the finding.
+// moved.
+//
+// If no earlier computation has seen the record arrive, stuckSince trusts the record's timestamp, so that operators get the
+// finding the first time they look. That is wrong if a record with an old timestamp has only just arrived, but then the
+// consumer's next commit ends the finding.
 func (f *Facts) stuckSince(now time.Time) (since time.Time, isStuck bool) {
 	p := &f.Slowest
 	if !f.isLate(p.Age, now) || !f.hasConsumers(now) {
@@ -294,11 +297,11 @@ func (r *Retention) soonFrom() time.Time { return r.Since.Add(r.Time - min(r.Tim
 
 // storm describes repeated rebalances. The zero value means that there are none.
 type storm struct {
-	since    time.Time // the time of the first one within RebalanceWindow
+	since    time.Time // the time of the first rebalance within RebalanceWindow
 	total    int       // the number of rebalances since then
-	by       Client    // the client that has caused the most
-	byClient int       // the number that it has caused
-	cause    string    // of that client's latest one
+	by       Client    // the client that has caused the most rebalances
+	byClient int       // the number of rebalances that this client has caused
+	cause    string    // the cause of this client's latest rebalance
 }
 
 // latestRun returns the rebalances since the group was last empty.
@@ -315,7 +318,7 @@ func latestRun(all []Rebalance) []Rebalance {
 // its last rebalance is at least half a RebalanceWindow ago.
 func (f *Facts) storm(now time.Time) (s storm) {
 	all := f.Past.Rebalances
-	if f.LateAfter > 0 { // the operator expects the group to come and go
+	if f.LateAfter > 0 { // the operator expects such a group's members to come and go
 		all = latestRun(all)
 	}
 	if len(all) == 0 || now.Sub(all[len(all)-1].At) >= RebalanceWindow/2 {
@@ -334,7 +337,7 @@ func (f *Facts) storm(now time.Time) (s storm) {
 			s.by, s.byClient, s.cause = r.By, counts[r.By], r.Cause
 		}
 	}
-	isGrowing := withoutGrowth < MinRebalances/2 // members that start one by one are no fault
+	isGrowing := withoutGrowth < MinRebalances/2 // rebalances are normal while members start one by one
 	areFew := s.byClient < MinRebalances && s.total < manyRebalances
 	if isGrowing || areFew {
 		return storm{}
@@ -352,9 +355,9 @@ const (
 	isBeyondEnd                // an offset is higher than the end of its partition
 	lacksCommits               // a partition has records, but no offset
 	lacksAges                  // records wait, but their age is unknown
-	lacksRead                  // only a read could tell a last record from a marker, and kcoord may not read
+	lacksRead                  // the only unread offset may be a marker, and kcoord lacks the right to read it
 	lacksPast                  // the history was not read yet
-	lacksProgress              // the members have just changed, and have not moved a late offset yet
+	lacksProgress              // the members have just changed, and have not yet advanced the offset of a late partition
 	lacksTimes                 // it is unknown when a late group last had consumers
 	lacksTrend                 // it is unknown whether a late group catches up
 	lacksRecordRetention       // the retention time of a late topic is unknown
@@ -385,7 +388,7 @@ func (f *Facts) doubt(now time.Time) doubt {
 	hadMembersLately := f.haveMembersLeft() && !isAbandoned
 	hasRecentMembers := f.Members > 0 || hadMembersLately
 	switch _, hasTrend := f.fallsBehind(now); {
-	case IsStalled(f, now), f.risksExpiry(now): // the operator must act in any case
+	case IsStalled(f, now), f.risksExpiry(now): // the group has a finding that needs action anyway
 		return noDoubt
 	case f.isStanding(now) && hasRecentMembers:
 		return lacksProgress

@@ -55,7 +55,7 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 			return f.PendingBlocker.explain(text + waitsForOffsets)
 		}
 	}
-	if f.IsShare { // it has neither a history nor committed offsets
+	if f.IsShare { // a share group has neither a history nor committed offsets
 		command = describe
 	}
 	return strings.TrimSuffix(text, ".") + ".", shell.Command(command, f.Group)
@@ -73,7 +73,7 @@ func records(n int64) string { return count(n, "record") }
 
 func partitions(n int) string { return count(int64(n), "partition") }
 
-// span rounds a duration down to its usual unit.
+// span formats a duration as whole days, hours, minutes or seconds, rounded down.
 func span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

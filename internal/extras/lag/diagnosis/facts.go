@@ -42,36 +42,36 @@ type Facts struct {
 	Refusals      membercheck.Refusals
 	Bootstrap     string // the address of a broker, for commands; empty: unknown
 
-	Committed        time.Time // of the latest commit or reset
-	Rebalanced       time.Time // without members, this is when the last one left
+	Committed        time.Time // the time of the latest commit or reset
+	Rebalanced       time.Time // the time of the latest rebalance; for an empty group, when its last member left
 	RebalancingSince time.Time // zero: no rebalance runs
 
 	Records, Lost int64
 	LostSince     time.Time     // the group has had lost records since then, or longer
-	Age           time.Duration // the longest wait of a record; its timestamp counts if that agrees with its arrival
+	Age           time.Duration // the longest wait of an unread record; taken from its timestamp if that fits its arrival time
 	Waited        time.Duration // the longest time that kcoord has seen a record wait
-	LacksAges     bool          // kcoord does not look for ages
+	LacksAges     bool          // kcoord does not compute ages, because lag.seconds.enable is false
 	// WaitingSince is the earliest time at which any waiting record can have arrived. The record's timestamp may be older than
 	// that.
 	WaitingSince time.Time
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
-	// Unreadable counts the partitions that have an old lag of exactly one offset, in a topic that kcoord may not read. kcoord
+	// Unreadable counts the late partitions that have a lag of exactly one offset, in a topic that kcoord may not read. kcoord
 	// cannot tell whether that offset is a record or only a transaction marker, so Age ignores it.
 	Unreadable int
 	// NeverAssigned counts the records in partitions that the group subscribes to, but that have no committed offset and are
 	// assigned to no member.
 	NeverAssigned int64
 
-	Trend      int64 // in records per minute
+	Trend      int64 // the change of the lag, in records per minute
 	HasTrend   bool
 	TrendSince time.Time
-	Arriving   int64   // records per minute, in the late partitions
-	Advance    float64 // of the committed offsets during the trend, in records per minute
+	Arriving   int64   // the records that arrive per minute in the late partitions
+	Advance    float64 // how fast the committed offsets have advanced since TrendSince, in records per minute
 	// MinutesOfSlowestPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
 	MinutesOfSlowestPartition float64
-	// TrendPause compares the time since the latest commit at the start and at the end of the period over which Trend was
-	// measured. It is the increase of that time, divided by the length of the period.
+	// TrendPause tells how much of Trend may come from the timing of commits, because the lag always grows between two commits.
+	// It is the increase of the time since the latest commit during the trend's period, divided by the length of that period.
 	TrendPause float64
 
 	// MayHaveMoved means that the facts may be out of date: a second read of the group has not confirmed that Slowest still has
@@ -79,7 +79,7 @@ type Facts struct {
 	MayHaveMoved bool
 
 	Slowest Partition
-	Blocker *Blocker // of the partition Slowest; may be nil
+	Blocker *Blocker // the open transaction that blocks the partition Slowest, or nil
 	// PendingBlocker is an open transaction with pending offsets in the group, or nil.
 	PendingBlocker *Blocker
 
@@ -99,8 +99,8 @@ type Partition struct {
 	Number          int32
 	Offset, Records int64
 	Record          int64         // the offset of its first waiting record; markers and gaps may precede it
-	Age             time.Duration // of its first waiting record
-	Committed       time.Time     // the earliest known commit of this offset
+	Age             time.Duration // the age of the partition's first waiting record
+	Committed       time.Time     // the time of the earliest known commit of Offset
 	// StillSince is a time since which the offset has not moved. It is never earlier than the last time that the group went from
 	// empty to having members.
 	StillSince time.Time
@@ -119,12 +119,12 @@ type Blocker struct {
 	ProducerID      int64  // -1: unknown
 	IsAtBroker      bool
 	Started         time.Time // zero: unknown
-	Obstacle        string    // see txn.Explanation
+	Obstacle        string    // why a decided transaction still lacks a marker, or empty; see txn.Explanation
 }
 
 // Retention says when records or offsets are deleted.
 type Retention struct {
-	Topic string // only for records
+	Topic string // set only for the retention of records
 	// Since is the time at which the retention period began.
 	Since time.Time
 	Time  time.Duration // 0: no limit, or unknown
@@ -146,8 +146,8 @@ type Past struct {
 
 // Progress describes the partition Facts.Slowest.
 type Progress struct {
-	Reader       Client    // the member that has it
-	StillSince   time.Time // it has had its current offset since then, or longer
+	Reader       Client    // the member to which the partition is assigned
+	StillSince   time.Time // the partition has had its current offset since then, or longer
 	MembersSince time.Time // the group has had members since then, or longer
 	// EarlierOffset is the offset that the group had in the partition at the time Earlier.
 	Earlier       time.Time
@@ -160,5 +160,5 @@ type Rebalance struct {
 	Count   int
 	By      Client
 	Cause   string
-	Members int // afterwards
+	Members int // the number of members after the rebalance
 }

@@ -21,7 +21,7 @@ func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 		return false, true
 	case !f.isLate(f.Waited, now):
 		return false, false
-	case f.TrendSince.Before(later(f.arrival(f.Waited, now), f.Rebalanced, f.Past.Reset.At, f.Past.ToolCommit)): // a burst, a restart or a reset has added the lag
+	case f.TrendSince.Before(later(f.arrival(f.Waited, now), f.Rebalanced, f.Past.Reset.At, f.Past.ToolCommit)): // a burst, a restart or a reset during the trend's period may explain the growth
 		return false, false
 	}
 	return true, true
@@ -37,14 +37,14 @@ func (f *Facts) keepsPace(now time.Time) bool {
 	return float64(f.Slowest.Records) < perSecond*Late.Seconds()
 }
 
-// risksExpiry reports whether retention will soon delete records for which the group is late. If the group's members are
+// risksExpiry reports whether retention will soon delete records that a late group has not read. If the group's members are
 // committing, an old timestamp alone does not show that the group is late.
 func (f *Facts) risksExpiry(now time.Time) bool {
 	if f.Age < Late || !f.RecordRetention.EndsSoon(now) {
 		return false
 	}
 	strict := *f
-	strict.LateAfter = 0 // retention does not wait for the group
+	strict.LateAfter = 0 // the broker deletes records regardless of the group's own threshold
 	if strict.keepsPace(now) {
 		return false
 	}
@@ -78,7 +78,7 @@ func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	switch {
 	case math.IsInf(slowest, 1):
 		return 0, false
-	case f.Members == 1: // it reads the slowest partition faster when the others are done
+	case f.Members == 1: // a single member reads the slowest partition faster once the other partitions are done
 	case slowest > maxSkew*minutes: // the result depends on which partitions share a consumer
 		return 0, false
 	default:

@@ -32,12 +32,12 @@ func (f *Facts) isRefused(now time.Time) bool {
 		return r.Count >= minRefusals && r.Last.Sub(r.Since) >= staleGrace && now.Sub(r.Last) < membercheck.MaxStalePause
 	case now.Sub(r.Last) >= maxAbsence:
 		return IsStalled(f, now) && !f.Committed.After(r.Last)
-	case IsStalled(f, now): // one refusal can end an application
+	case IsStalled(f, now): // a single refusal can make the application exit
 		return true
-	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // a zombie would have a successor
+	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // if the producer were a zombie, its successor would have joined or committed
 		return now.Sub(r.Since) >= refusalGrace
 	}
-	return r.HasNoOffset && now.Sub(r.Since) >= f.late() // without an offset, the group cannot count as stalled
+	return r.HasNoOffset && now.Sub(r.Since) >= f.late() // a group without an offset never counts as stalled, so check the time here
 }
 
 func (f *Facts) explainRefusals() (text, command string) {

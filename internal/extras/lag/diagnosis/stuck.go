@@ -70,7 +70,7 @@ func (b *Blocker) explain(start string) (text, command string) {
 	switch {
 	case b.IsAtBroker:
 		text = fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
-		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse the broker's ids
+		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse a transactional id that the broker owns
 	case b.Obstacle != "":
 		text = fmt.Sprintf("the transaction %q. It has ended, but %s.", b.TransactionalID, b.Obstacle)
 		return start + text, shell.Command("kcoord txns describe %s", b.TransactionalID)

@@ -7,10 +7,10 @@
 // The other ages are estimated. A broker only finds the first record at or after a time, so the Finder bisects: each
 // request halves the uncertainty for all partitions at once, and all groups share the answers. The estimate is the
 // highest timestamp up to the offset. That is the record's own timestamp if timestamps ascend. A timestamp in the future
-// hides those behind it, and their ages are unknown.
+// hides the timestamps of all later records, so their ages cannot be estimated.
 //
-// A Finder keeps the answers, so an offset that does not move rarely needs another request. They outlast the deletion of
-// their records, and then tell whether a group has lost records or only markers.
+// A Finder keeps the answers, so an offset that does not move rarely needs another request. It keeps them even after the
+// broker has deleted the records. They then tell whether a group has lost records or only markers.
 //
 // These terms are used:
 //

@@ -43,7 +43,8 @@ type Log struct {
 	LeaderEpoch int32
 }
 
-// Record is the result of a search or a read. Its offset is -1 if a search has found no record.
+// Record is the offset and timestamp of a record that Brokers.Search or Brokers.Read has found. Offset is -1 if a search has
+// found no record.
 type Record struct{ Offset, Timestamp int64 }
 
 // Brokers reads logs. The results lack the partitions for which a request has failed.
@@ -58,14 +59,14 @@ type Brokers interface {
 type Query struct {
 	Partition
 	Log  Log
-	Ages []Moment // for Line.Age
-	Ends []int64  // times for Line.EndAt
+	Ages []Moment // the offsets and times with which the caller will call Line.Age
+	Ends []int64  // the times with which the caller will call Line.EndAt
 }
 
 // Moment is a part of a query. It names a time, and the offsets of the records whose age at that time is wanted.
 type Moment struct {
 	At      int64
-	End     int64   // of the partition at that time
+	End     int64   // the partition's end offset at the time At
 	Offsets []int64 // sorted; they may repeat
 }
 
@@ -76,10 +77,10 @@ type Finder struct {
 	Precision float64
 
 	mu         sync.Mutex                  // also guards the Lines of running searches
-	lines      map[Partition]*Line         // the latest ones
+	lines      map[Partition]*Line         // the latest Line of each partition
 	running    map[Partition]chan struct{} // closed when the partition's search has ended
 	swept      int64                       // when unused lines were last dropped
-	partitions int                         // the most that a round may name; 0: firstPartitions
+	partitions int                         // the most partitions that a round of requests may name; 0: firstPartitions
 	budget     budget
 }
 
@@ -88,7 +89,7 @@ type Finder struct {
 type search struct {
 	*Line
 	Query
-	rounds, reads int   // so far; reads is set to maxReads to end the reading early
+	rounds, reads int   // the rounds and fetches so far; reads is set to maxReads to stop fetching early
 	readSize      int32 // the bytes that the next read asks for
 	stable        int64 // the last stable offset, as far as it is known; reads end there
 	hasFailed     bool  // a search by time has failed
@@ -142,9 +143,11 @@ func (f *Finder) known(p Partition, log Log, now int64) *Line {
 	return l
 }
 
-// start begins the given searches. If a partition already has a running search, start returns the new one in waiting instead. The
-// result running contains a channel for the searches that have begun, and the channels of the older searches that block the
-// waiting ones. Each channel is closed when its searches have ended.
+// start begins the given searches. A search whose partition already has a running search does not begin, and is returned in
+// waiting.
+//
+// The result running has the channels to wait for: one for the searches that have begun, and those of the older searches that
+// block the waiting ones. Each channel is closed when its searches have ended.
 func (f *Finder) start(searches []*search, now int64) (waiting []*search, running map[chan struct{}]bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,7 +177,7 @@ func (f *Finder) start(searches []*search, now int64) (waiting []*search, runnin
 	}
 	running[ended] = true
 	go func() {
-		_ = panics.Catch(func() { f.run(begun) }) // the ages stay unknown
+		_ = panics.Catch(func() { f.run(begun) }) // after a panic, the ages stay unknown
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for _, s := range begun {
@@ -186,7 +189,8 @@ func (f *Finder) start(searches []*search, now int64) (waiting []*search, runnin
 	return waiting, running
 }
 
-// run sends rounds of requests. It finishes partitions before it begins others, so that early callers get some results.
+// run sends rounds of requests until the searches end or time out. It finishes some partitions before it begins others, so that a
+// caller who stops waiting early still gets some results.
 func (f *Finder) run(searches []*search) {
 	// The time limit may end the loop before it has reached all partitions. Shuffle them, so that it does not skip the same
 	// partitions every time.
@@ -203,7 +207,7 @@ func (f *Finder) run(searches []*search) {
 // round contains the requests that are sent at the same time, and their results. A request can name a partition only once, so
 // several searches by time in one partition need several requests.
 type round struct {
-	searches []*search             // those that are not finished
+	searches []*search             // the unfinished searches that take part in this round
 	times    []map[Partition]int64 // the searches by time, one map for each request
 	spans    map[Partition]Span    // the reads
 
@@ -275,7 +279,7 @@ func (f *Finder) learn(r *round) {
 	if n := cmp.Or(f.partitions, firstPartitions); r.took > slowRound {
 		f.partitions = max(len(r.searches)/2, minPartitions)
 	} else if r.took < fastRound && len(r.searches) >= n {
-		limit := max(n, firstPartitions) // fast reads do not show that searches by time are fast
+		limit := max(n, firstPartitions) // a fast round of fetches does not show that searches by time are fast too
 		if len(r.times) > 0 && 2*len(r.times[0]) > n {
 			limit = maxPartitions
 		}
@@ -321,7 +325,7 @@ func (s *search) questions() (times []int64) {
 				if at, ok := s.split(before.low, after.high, m.At); ok {
 					times = append(times, at)
 				}
-				if len(s.readings) > 0 { // unread offsets between the same two knots need the same search
+				if len(s.readings) > 0 { // offsets between the same two knots need the same search by time, so skip those that are not fetched
 					same = max(same, min(after.offset, s.readings[0].offset))
 				}
 			}

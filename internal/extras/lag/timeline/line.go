@@ -24,11 +24,11 @@ const (
 // Line has the known timestamps of one partition. It does not change after Find has returned it.
 type Line struct {
 	log       Log
-	now       int64   // the time of its query
+	now       int64   // the time of the query that created the Line
 	precision float64 // Finder.Precision
 
 	first    int64     // no record before this offset has a timestamp
-	knots    []knot    // the offsets and both bounds ascend
+	knots    []knot    // sorted by offset; their low and high bounds ascend too
 	readings []reading // sorted by offset
 	deniedAt int64     // when the latest read was refused; 0: it was not
 }
@@ -62,21 +62,22 @@ type Waiting struct {
 func (l *Line) Waiting(offset, at int64) Waiting {
 	r := l.reading(offset)
 	w := Waiting{First: r.next, IsRecord: r.time != 0}
-	if r.untimed > 0 { // the reads have passed that record
+	if r.untimed > 0 { // r.next is already past the first waiting record, which has no usable timestamp
 		w = Waiting{First: max(offset, l.log.Start)}
 	}
 	w.Age, w.HasAge = l.ageOf(&r, at)
 	return w
 }
 
-// Lost returns how many offsets were deleted from the given one on. It leaves out those that are known to be markers or
-// aborted records. The result hasRecord is true if at least one is known to be a record that the group should have read.
+// Lost returns how many offsets at or after the given one were deleted. It leaves out the offsets that are known to be markers or
+// aborted records. The result hasRecord is true if at least one deleted offset is known to be a record that the group should have
+// read.
 func (l *Line) Lost(offset int64) (offsets int64, hasRecord bool) {
 	r := l.reading(offset)
 	return r.lost, r.hasLostRecord
 }
 
-// IsDenied reports whether the account may not read the partition. Its ages are then estimates.
+// IsDenied reports whether kcoord's account lacks the right to read the partition. The Line's ages are then estimates.
 func (l *Line) IsDenied() bool { return l.deniedAt != 0 }
 
 // Age returns how old the first waiting record at or after offset was at the given time. The age is 0 if there is no such record.

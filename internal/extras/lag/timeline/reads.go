@@ -9,7 +9,7 @@ const (
 	// maxReadings limits the offsets in a partition whose records a Finder fetches. It chooses the highest offsets, because
 	// markers and aborted records distort an estimated age most near the end of a log.
 	maxReadings = 1_000
-	// maxReads is the number of reads of a partition in one search.
+	// maxReads limits the fetches from a partition in one search.
 	maxReads = 32
 	// A read asks for minReadSize bytes. It asks for more if a batch does not fit, or if it has found no record.
 	minReadSize, maxReadSize = 16 << 10, 1<<20 + 1<<10
@@ -31,23 +31,23 @@ type Span struct {
 	MaxBytes int32
 }
 
-// Chunk is the result of a read.
+// Chunk is the result of a fetch from one partition.
 type Chunk struct {
-	Records  []Record // all that wait from the Span's offset on, and before Next
+	Records  []Record // the records that a read_committed consumer gets, from Span.Offset up to but not including Next
 	Next     int64
-	Stable   int64 // a transaction is open at this offset, or the log ends there
+	Stable   int64 // the last stable offset: a transaction is open there, or the log ends there
 	Size     int   // in bytes
-	IsDenied bool  // the account may not read the topic
+	IsDenied bool  // kcoord's account may not read the topic
 }
 
 // reading tracks the fetches that look for the first record at or after a group's offset, and for that record's timestamp.
 type reading struct {
 	offset  int64
-	next    int64 // the first record that waits; until it is found, the offset of the next read
-	time    int64 // of that record; 0: not found yet
+	next    int64 // the offset of the first waiting record; until that record is found, the offset of the next fetch
+	time    int64 // the timestamp of the first waiting record; 0: not found yet
 	since   int64 // when the record was found; until then, when the offset was first asked for
 	askedAt int64 // Line.now of the latest query for the offset
-	lost    int64 // the deleted offsets at which a record may have waited
+	lost    int64 // the number of deleted offsets at which a record may have waited
 	untimed int8  // the number of reads that found waiting records, but no usable timestamp
 
 	hasLostRecord bool // a read had found a record at one of the lost offsets
@@ -61,7 +61,7 @@ func (r *reading) restart(start int64) { r.next, r.time, r.untimed = max(r.offse
 // a record may have waited.
 func (r *reading) deleteBefore(start int64) {
 	switch {
-	case r.untimed > 0 && r.offset < start: // next is already behind the first record that waits
+	case r.untimed > 0 && r.offset < start: // next is already past the first waiting record, so count from offset
 		r.lost = start - r.offset
 		r.restart(start)
 	case r.next < start:
@@ -202,7 +202,7 @@ const (
 // budget limits the bytes that a Finder reads, like a leaky bucket. The zero value has spent nothing.
 type budget struct {
 	spent int64 // in bytes; it falls by readRate in each millisecond
-	at    int64 // when it was last lowered
+	at    int64 // when spent was last lowered
 }
 
 // take reserves size bytes if the budget has that many left, and reports whether it has done so.
