@@ -10,8 +10,9 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// checks is a queue of the requests that timers create to check groups and transactional ids that are not in memory. It stays
-// short, because each shard waits for its earlier requests: see timerheap.Sweep.Delegate.
+// checks is a queue of requests to check groups and transactional ids that are not in memory. The shards' timers create these
+// requests. The queue stays short, because a shard pauses these timers while too many of its requests are unfinished: see
+// timerheap.Sweep.Delegate.
 type checks struct {
 	mu    sync.Mutex
 	queue []any // group.Check or txn.Check

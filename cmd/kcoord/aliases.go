@@ -11,11 +11,11 @@ import (
 // flagAlias is a flag that users know from other tools, such as Kafka's.
 type flagAlias struct {
 	name        string
-	flags       []string // the flags that it stands for
-	placeholder string   // only those flags whose placeholder contains this
-	command     string   // only in this command
-	argument    string   // the first argument that it stands for
-	patternsOf  []string // the families of commands in which it stands for a pattern that matches one name
+	flags       []string // kcoord's flags that the alias stands for
+	placeholder string   // if set, the alias applies only to flags whose placeholder contains this text
+	command     string   // if set, the alias applies only to this command
+	argument    string   // the alias stands for a command's first positional argument if that has this name
+	patternsOf  []string // under these parent commands, the alias's value becomes a pattern that matches only that name
 }
 
 var flagAliases = []flagAlias{

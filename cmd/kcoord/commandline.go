@@ -94,7 +94,7 @@ func (l commandLine) longFlag(word string) (name string, takesValue bool) {
 	if f := findFlag(l.command, word); f != nil {
 		return "--" + f.Name, !f.IsBool()
 	}
-	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // which is hidden
+	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // a hidden flag without a value
 }
 
 func (l commandLine) lacksCommand() bool {
@@ -207,7 +207,7 @@ func (l commandLine) checkFamily(app *kong.Node) error {
 	for _, c := range app.Leaves(true) {
 		elsewhere[c.Name] = append(elsewhere[c.Name], strconv.Quote("kcoord "+c.Path()))
 	}
-	delete(elsewhere, "") // see helpOptions
+	delete(elsewhere, "") // helpOptions erases the names of default subcommands
 	for _, c := range l.command.Children {
 		elsewhere[c.Name] = nil
 	}

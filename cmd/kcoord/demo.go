@@ -15,7 +15,7 @@ type demoCommand struct {
 	Part *string `arg:"" optional:"" enum:"records,fence,downgrade,old-clients,quorum,undo" help:"Run only this part (default: all)."`
 }
 
-// Help lists the parts.
+// Help lists the parts of the demo.
 func (demoCommand) Help() string {
 	text := "Each part starts real processes in a temporary folder, and checks what it shows. The parts are:\n"
 	for _, p := range demo.Parts {

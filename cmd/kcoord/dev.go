@@ -19,8 +19,8 @@ import (
 
 type devCommand struct{ cli.ServerFlags }
 
-// devDefaults make the first steps easy: the other commands of kcoord find its admin API, and a consumer gets its
-// partitions at once.
+// devDefaults are the default settings of kcoord dev. With them, the other commands of kcoord find its admin API, and a consumer
+// gets its partitions at once.
 var devDefaults = []config.Setting{
 	{Key: "admin", Value: cli.DefaultAdmin},
 	{Key: "group.initial.rebalance.delay.ms", Value: "0"},

@@ -8,7 +8,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// description begins kcoord --help and README.md.
+// description is the first sentence of kcoord --help and of README.md.
 const description = "kcoord is a group and transaction coordinator for Apache Kafka that runs apart from the broker."
 
 // helpSection is a list of commands in the help. An entry may be a parent command such as "txns". It then stands for all its

@@ -62,7 +62,7 @@ type commands struct {
 }
 
 func main() {
-	syscall.Umask(0o077) // all that kcoord writes can have names and offsets that Kafka's ACLs hide
+	syscall.Umask(0o077) // any file that kcoord writes may contain names and offsets that Kafka's ACLs hide
 	os.Exit(run(os.Args[1:]))
 }
 

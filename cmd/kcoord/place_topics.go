@@ -33,7 +33,7 @@ type placeTopicsCommand struct {
 
 // Run prints the plan, and applies it.
 func (p *placeTopicsCommand) Run(ctx context.Context) error {
-	ctx, stop := untilHangup(ctx) // so that the cordon is restored
+	ctx, stop := untilHangup(ctx) // so that the brokers are cordoned again even if the terminal closes
 	defer stop()
 	flags := cli.ServerFlags{Config: p.Config, Properties: p.Properties, Set: p.Set}
 	sidecar, err := flags.Load(nil)

@@ -31,10 +31,10 @@ func (t *tokenCreateCommand) Run() error {
 	}
 	old, err := textfile.Settings.ReadFile(t.File)
 	isNew := errors.Is(err, fs.ErrNotExist)
-	if textfile.IsExceeded(err) { // a missing or unreadable file may still be writable
+	if textfile.IsExceeded(err) { // fail only if the file is too large: a missing or unreadable file may still be writable
 		return usererror.Errorf("cannot add the token: %w", err)
 	}
-	if len(old) > 0 { // another line would damage any other file, such as a backup
+	if len(old) > 0 { // append only to a token file: a new line would damage any other file, such as a backup
 		if _, err := admin.OpenTokens(t.File); err != nil {
 			return usererror.Errorf("cannot add the token: %w", err)
 		}

@@ -28,7 +28,7 @@ func chooseVersion(linked string, info *debug.BuildInfo) string {
 	switch {
 	case linked != "":
 		return linked
-	case info == nil, !strings.HasPrefix(info.Main.Version, "v"): // "(devel)"
+	case info == nil, !strings.HasPrefix(info.Main.Version, "v"): // for example "(devel)"
 		return developmentVersion
 	case pseudoVersion.MatchString(info.Main.Version):
 		return developmentVersion

@@ -28,7 +28,8 @@ const (
 	EmbeddedFolder = "dataplane"
 	// epochFile contains the latest coordinator epoch.
 	epochFile = "coordinator.epoch"
-	// prefersClusterFile exists if the log has upgrade.Finalized.PrefersCluster.
+	// prefersClusterFile exists if requests from kafka-features apply to the whole cluster by default. It mirrors
+	// upgrade.Finalized.PrefersCluster, which is stored in the log.
 	prefersClusterFile = "features.prefer.cluster"
 )
 
@@ -67,8 +68,8 @@ func ClaimShards(folder, name string, shards int) error {
 	return nil
 }
 
-// PrefersCluster reports whether requests from kafka-features apply to the whole cluster by default. That is
-// upgrade.Finalized.PrefersCluster, but this function does not open the log. It returns true for a new folder.
+// PrefersCluster reports whether requests from kafka-features apply to the whole cluster by default. It reads a copy of
+// upgrade.Finalized.PrefersCluster, so it does not need to open the log. It returns true for a new folder.
 func PrefersCluster(folder string) bool {
 	_, err := os.Stat(filepath.Join(folder, prefersClusterFile))
 	return err == nil || !IsUsed(folder)
@@ -99,7 +100,7 @@ func NextEpoch(folder string, seen int32) (int32, error) {
 	}
 	file, text := filepath.Join(folder, epochFile), formatNumber(int(next))
 	err = writeDurably(file, text)
-	withoutChecksum := strconv.Itoa(int(next)) + "\n" // fits into the file of an older release
+	withoutChecksum := strconv.Itoa(int(next)) + "\n" // an older release's file has no checksum, so only this text has its length
 	if diskspace.IsNoSpace(err) && (overwrite(file, text) == nil || overwrite(file, withoutChecksum) == nil) {
 		return next, nil
 	}

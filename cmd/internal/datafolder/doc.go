@@ -1,5 +1,5 @@
 // Package datafolder reads and writes the small files that describe a data folder.
 //
-// It also restores a folder from a backup, whose format is in the package below it. Of the other folders in cmd/internal, it
-// may import config and usererror.
+// It also restores a folder from a backup. The subpackage backup defines the format of a backup. Of the other folders in
+// cmd/internal, datafolder may import config and usererror.
 package datafolder

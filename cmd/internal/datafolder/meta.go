@@ -19,15 +19,15 @@ const metaFile = "meta.properties"
 
 // The keys of metaFile. Kafka has the first three.
 const (
-	clusterKey    = "cluster.id" // the quorum's id in a formatted folder, and otherwise that of the brokers
+	clusterKey    = "cluster.id" // the quorum's cluster id if the folder is formatted, and otherwise the brokers' cluster id
 	nodeKey       = "node.id"
 	directoryKey  = "directory.id"
-	upstreamKey   = "upstream.cluster.id"   // the id of the brokers' cluster in a formatted folder
+	upstreamKey   = "upstream.cluster.id"   // the brokers' cluster id; only a formatted folder has this key
 	votersKey     = "quorum.initial.voters" // a list of voters or one of the words below; only a formatted folder has it
-	joinsKey      = "quorum.joins"          // "true" for Membership.Joins
+	joinsKey      = "quorum.joins"          // "true" if Membership.Joins is set
 	authorizerKey = "upstream.authorizer"   // "true" if the brokers may have an authorizer
 	hostACLsKey   = "upstream.host.acls"    // whether an ACL named a host at the latest read
-	restoreKey    = "quorum.restore"        // exists only during Restore
+	restoreKey    = "quorum.restore"        // exists only while a restore is unfinished
 	latestKey     = "restored.latest"       // see RestoredIsLatest
 	untilKey      = "restored.until"        // see RestoredUntil; in Unix milliseconds
 

@@ -94,7 +94,7 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 		if err == nil {
 			err = log.Entities(func([]byte, []storage.Located, bool) error { return errHasEntities })
 		}
-		if err == nil { // a deleted group can leave private records
+		if err == nil { // also look for private records, which can outlive a deleted group
 			private := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}
 			err = log.LoadOrphans(private, func(storage.Offset, storage.Record) error { return errHasEntities })
 		}
@@ -140,7 +140,7 @@ func appendAll(b storage.Backend, shard storage.ShardID, records []storage.Recor
 	const recordsPerStep = 256
 	steps := slices.Collect(slices.Chunk(records, recordsPerStep))
 	for _, step := range steps {
-		for i := range step { // the records of a step have one time
+		for i := range step { // all records of a step must have the same timestamp
 			step[i].Time = step[0].Time
 		}
 	}

@@ -160,9 +160,9 @@ func RestoredUntil(folder string) time.Time {
 // Close deletes the staged log unless it was committed, and unlocks the data folder.
 func (s *Staged) Close() error { return s.log.Close() }
 
-// leaveQuorum marks the folder of a quorum's node as being restored, and returns its new membership. The node cannot start until
-// that membership is written. Otherwise a crash could leave the node with its old identity, but without its vote and its
-// acknowledged entries.
+// leaveQuorum marks a quorum node's folder as being restored, and returns the node's new membership. The mark keeps the node from
+// starting until that membership is written. Without the mark, a crash could leave the node with its old identity, but without
+// its vote and its acknowledged entries.
 func leaveQuorum(folder string) (*Membership, error) {
 	meta, err := readMeta(folder)
 	if err != nil || !meta.isFormatted() {
@@ -183,7 +183,7 @@ func newQuorum(node int32) *Membership {
 	return &Membership{ClusterID: FormatUUID(RandomUUID()), NodeID: node, DirectoryID: RandomUUID(), Standalone: true}
 }
 
-// keepEpoch raises epochFile to a coordinator epoch.
+// keepEpoch stores a coordinator epoch in epochFile, unless the file already has an equal or higher one.
 func keepEpoch(folder string, epoch int32) error {
 	if epoch <= StoredEpoch(folder) {
 		return nil

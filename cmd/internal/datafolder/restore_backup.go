@@ -62,7 +62,7 @@ func restoreInto(folder string, node int32, fill func(*Staged) (backup.Descripti
 		defer func() { _ = os.Remove(folder) }() // succeeds only if nothing was restored
 	}
 	s, err := stage(folder, func(s *Staged) (err error) {
-		if err := CheckUnused(folder); err != nil { // again, with the lock
+		if err := CheckUnused(folder); err != nil { // check again, now that the folder is locked
 			return err
 		}
 		d, err = fill(s)

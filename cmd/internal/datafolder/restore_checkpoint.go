@@ -71,7 +71,7 @@ func StageUndo(folder, checkpoint string) (*Undo, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s was not restored: %w", checkpoint, err)
 	}
-	if names, _ := os.ReadDir(log); u.Unusable != nil && len(names) > 1 { // more than the lock
+	if names, _ := os.ReadDir(log); u.Unusable != nil && len(names) > 1 { // the log's folder contains more than its lock file
 		u.KeptAs = log + ".unusable-" + time.Now().UTC().Format("20060102T150405.000Z")
 		u.log.KeepReplaced(u.KeptAs)
 	}
@@ -97,7 +97,7 @@ func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = old.Close() }() // the next restore removes a leftover copy
+	defer func() { _ = old.Close() }() // if Close fails, the next restore removes the copy
 	log := filepath.Join(folder, LogFolder)
 	u.Staged, err = stage(folder, func(s *Staged) error {
 		st, err := s.copyLog(log)
@@ -114,7 +114,7 @@ func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 			u.Unusable = errNoLog
 		case isUnreadable(err):
 			u.Unusable = fmt.Errorf("it is unreadable (%w)", err)
-		default: // for example a full disk, which must not cost the later commits
+		default: // for example a full disk, which is no reason to drop the commits made since the checkpoint
 			return usererror.Errorf("the later commits in %s cannot be kept (%w): fix that, or move this folder away to restore without them", log, err)
 		}
 		return err

@@ -42,7 +42,7 @@ func RestoreSnapshot(folder, path string, node int32) (d backup.Description, m *
 	case pebblelog.HasDatabase(vfs.Default, filepath.Join(folder, LogFolder)):
 		return d, nil, usererror.Errorf("the data folder %s may have newer data than %s: restore beside it with another --data; if it is itself the snapshot, run %s",
 			folder, path, shell.Command("kcoord backup restore %s --data %s", folder, folder))
-	case errors.Is(pebblelog.CheckUnlocked(vfs.Default, log), storage.ErrLocked): // a snapshot may be read-only
+	case errors.Is(pebblelog.CheckUnlocked(vfs.Default, log), storage.ErrLocked): // ignore other errors: a snapshot may be read-only
 		return d, nil, usererror.Errorf("the data folder %s is in use: stop its kcoord first, or run kcoord backup save", snapshot)
 	default:
 		d, m, err = restoreInto(folder, node, func(s *Staged) (backup.Description, error) { return s.copySnapshot(snapshot) })

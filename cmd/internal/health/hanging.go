@@ -27,16 +27,16 @@ const (
 // that kcoord's account may not query, because kcoord's set-up does not require that right.
 type HangingSearch struct {
 	mu     sync.Mutex
-	done   chan struct{} // of the running search; nil: none runs
+	done   chan struct{} // closed when the running search ends; nil if none runs
 	next   time.Time
 	latest hanging
-	at     time.Time // when latest was complete
+	at     time.Time // when the search that produced latest ended
 }
 
 // hanging is the result of a search.
 type hanging struct {
 	found   []*adminpb.HangingTransaction
-	failure string // why there may be others
+	failure string // why found may be incomplete
 }
 
 // get starts a search if one is due, and may wait briefly for it. It checks the transactions that were found earlier again,
@@ -98,9 +98,9 @@ func (h *HangingSearch) search(api cli.API) {
 		return err
 	})
 	pause := min(max(searchFactor*time.Since(began), minSearchPause), maxSearchPause)
-	if a.err != nil { // it has probably waited for a broker or a leader
+	if a.err != nil { // retry soon: the search has probably only waited for a broker or a leader
 		pause = minSearchPause
-	} else if len(a.resp.GetNotAsked()) > 0 { // the brokers log each denial
+	} else if len(a.resp.GetNotAsked()) > 0 { // search rarely, because the brokers log each denied query
 		pause = maxSearchPause
 	}
 	h.mu.Lock()

@@ -80,7 +80,7 @@ func notVerified(a *answers) (all []string) {
 		}
 	}
 	for _, n := range a.others {
-		if n.err != nil && !n.hangs() { // it probably restarts, and counts as silent if it does not return
+		if n.err != nil && !n.hangs() { // the node is probably restarting; if it does not return, it is reported as silent
 			all = append(all, fmt.Sprintf("The path of clients to node %d is not verified: that node has not answered.", n.id))
 		}
 	}
@@ -90,7 +90,7 @@ func notVerified(a *answers) (all []string) {
 // ownProblems returns the current problems of the node that has answered the request.
 func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	check := c.GetCheckCommand()
-	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // the readiness check names the cause
+	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // with a mistake in the settings, the readiness check names the cause
 		all = append(all, severe(newProblem("brokers", check, "This node has no broker: %s", reason)))
 	}
 	if text := c.GetProblem(); text != "" && text != c.GetBrokersUnknown() {

@@ -144,7 +144,8 @@ func markerWait(t *adminpb.DescribedTransaction, now time.Time) (_ time.Duration
 	return waited, isDecided && !t.GetAtBroker() && t.GetPending() != "" && waited >= longMarkerWait
 }
 
-// longTransactions names the oldest transaction of each owner.
+// longTransactions returns a problem for the oldest transaction at kcoord, and one for the oldest at the broker, if they have
+// been open for at least longOpen.
 func longTransactions(open *adminpb.ListOpenTransactionsResponse, now time.Time) (all []*adminpb.Problem) {
 	own, atBroker := open.GetTransactions(), open.GetBrokerTransactions()
 	for _, t := range slices.Concat(own[:min(len(own), 1)], atBroker[:min(len(atBroker), 1)]) {
@@ -186,7 +187,7 @@ func groupProblems(survey *adminpb.SurveyGroupsResponse) (all []*adminpb.Problem
 	for _, worst := range survey.GetAttention().GetWorst() {
 		id := worst.GetGroup().GetGroup()
 		for _, f := range worst.GetGroup().GetFindings() {
-			if survey.GetLagPending() && f.GetKind() == string(diagnosis.NotJudged) { // the status says that once for all groups
+			if survey.GetLagPending() && f.GetKind() == string(diagnosis.NotJudged) { // the status reports the pending lag once, not for each group
 				continue
 			}
 			command := cmp.Or(f.GetCommand(), shell.Command("kcoord groups describe %s", id))

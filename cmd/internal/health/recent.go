@@ -22,7 +22,7 @@ type Recent struct {
 
 	mu       sync.Mutex
 	latest   *reading
-	previous *adminpb.DescribeStatusResponse // of the reading before the latest
+	previous *adminpb.DescribeStatusResponse // the status from the reading before latest
 }
 
 // reading is one call of Reader.Read. The other fields are set when done is closed.

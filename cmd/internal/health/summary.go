@@ -35,7 +35,7 @@ func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
 	s.noteUnknown("open transactions", cmp.Or(a.open.failure(), a.brokersUnknown(), a.open.resp.GetBrokerUnknown()))
 	s.addDoubts(a)
 	s.noteUnknown("quarantine", cmp.Or(a.quarantined.failure(), a.quarantinedTxns.failure()))
-	if a.hanging.failure != "" && len(s.Unknown) == 0 { // otherwise the cause is probably named already
+	if a.hanging.failure != "" && len(s.Unknown) == 0 { // if other parts are unknown, they probably name the same cause
 		s.NotVerified = append(s.NotVerified, "Hanging transactions may be missing: "+table.Plain(a.hanging.failure)+". `kcoord txns find-hanging` searches at once.")
 	}
 	return s.DescribeStatusResponse

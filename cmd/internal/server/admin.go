@@ -19,7 +19,7 @@ const (
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
 	// strangerPatience is the time after which an unauthenticated connection can be evicted in favor of a waiting one. It must be
-	// short, because a connection looks silent while it waits. During a flood, kcoord first closes the connection that has been
+	// short, because the waiting connection looks silent, and during a flood kcoord first closes the connection that has been
 	// silent longest.
 	strangerPatience = 250 * time.Millisecond
 )
@@ -28,7 +28,7 @@ const (
 // The HTTP port uses them too, even if the admin API is off and its listener is nil.
 func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	c := s.config
-	a.AsksKernel = localuser.IsSupported || c.IsSecured() // macOS is meant for trials, such as the demo
+	a.AsksKernel = localuser.IsSupported || c.IsSecured() // macOS cannot identify local users, but is only meant for trials
 	if c.AdminSSL.HasKeystore() {
 		stores, err := s.openStores(c.AdminSSL)
 		if err != nil {
@@ -45,7 +45,7 @@ func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	if l == nil || l.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		return a, nil
 	}
-	a.AsksKernel = a.Tokens == nil // on the network, tokens apply to local callers too
+	a.AsksKernel = a.Tokens == nil // on a network address, local callers need a token too if there are tokens
 	switch {
 	case a.TLS == nil && a.Tokens == nil:
 		return a, usererror.Errorf("the admin API on %s cannot identify callers from the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)", c.Admin)

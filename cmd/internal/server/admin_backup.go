@@ -24,7 +24,7 @@ const markTimeout = 5 * time.Second
 
 // WriteBackup implements admin.Backups.
 func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksum string, err error) {
-	if s.space.IsBlocked() { // an export begins with a synced write
+	if s.space.IsBlocked() { // a backup begins with a synced write, which needs disk space
 		return "", errors.New("kcoord's disk is full, and its reserve is used up: free some space or inodes there")
 	}
 	began := time.Now()
@@ -50,7 +50,7 @@ func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksu
 	if err != nil {
 		return "", err
 	}
-	source, err := s.backupSource(began) // after the export, so that no record has a later coordinator epoch
+	source, err := s.backupSource(began) // call this after the export, so that no exported record has a later coordinator epoch
 	if err != nil {
 		return "", err
 	}

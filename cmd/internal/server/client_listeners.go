@@ -146,7 +146,7 @@ func (l *clientListener) handshakeAs(client *x509.Certificate) upstream.Handshak
 	}
 	return func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 		if l.shared != nil {
-			addr = l.address() // the broker's certificate does not name loopback
+			addr = l.address() // the broker listens on loopback, but its certificate names the clients' address
 		}
 		if client == nil || l.issuer == nil {
 			return l.upstreamTLS.ConnectAs(ctx, nc, addr, nil)

@@ -23,7 +23,7 @@ import (
 // watchClientPath keeps testing whether a client can reach the coordinator, until the shutdown.
 func (s *server) watchClientPath() {
 	var listeners []clientpath.Listener
-	security := "#" // with other settings, a listener may refuse kcoord's account although it serves clients
+	security := "#" // stored steps are valid only for these settings: with others, a working listener may refuse kcoord's account
 	for _, l := range s.clientListeners {
 		listeners = append(listeners, s.pathListener(l))
 		security += fmt.Sprintf(" %s:%s:%t", l.Name, l.config.Protocol, l.config.SSL.ChecksClients())
@@ -36,7 +36,7 @@ func (s *server) watchClientPath() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.clientPath.Run(ctx, listeners, s.pathView) })
-	go s.timeProblems(ctx) // the shutdown does not wait for it, because it hangs with a shard
+	go s.timeProblems(ctx) // the shutdown does not wait for this goroutine, which blocks if a shard hangs
 	s.onClose(func(context.Context) error { cancel(); running.Wait(); return nil })
 }
 
@@ -61,7 +61,7 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 }
 
 // pathListener returns the functions with which package clientpath tests a listener. They connect with kcoord's account. They do
-// not verify certificates, because the account need not trust the same ones as clients do. They log in only at this node's own
+// not verify certificates, because the account may trust other certificates than clients do. They log in only at this node's own
 // socket, which leads to its own broker.
 func (s *server) pathListener(l *clientListener) clientpath.Listener {
 	p := clientpath.Listener{Advertised: l.Advertised}
@@ -72,7 +72,7 @@ func (s *server) pathListener(l *clientListener) clientpath.Listener {
 		p.Advertised = s.quorum.addresses[l.Name].String()
 	}
 	var a upstream.Account
-	var tlsErr, saslErr error // settings that do not suit this listener are no reason not to start
+	var tlsErr, saslErr error // these errors fail only the connection test, not kcoord's start
 	settings := account.ThroughSidecar(l.config.Upstream, l.config)
 	if settings.Protocol.HasTLS() {
 		a.TLS, tlsErr = account.Unverified(settings.SSL, s.openStores)
@@ -85,7 +85,7 @@ func (s *server) pathListener(l *clientListener) clientpath.Listener {
 			return nil, nil, err
 		}
 		socket, a := l.socket.Addr().String(), a
-		if l.shared != nil { // the port may have another owner by now
+		if l.shared != nil { // another process may have taken the shared port by now
 			a.Guard = upstream.Guard{User: localuser.ByID(os.Geteuid()), Addresses: []string{socket}}
 		}
 		return askForCoordinator(ctx, socket, cmp.Or(p.Advertised, socket), a)

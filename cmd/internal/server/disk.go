@@ -94,8 +94,8 @@ func (s *server) spaceWarning() string {
 // minutes.
 func (s *server) logSpace(stop <-chan struct{}) {
 	var loggedAt time.Time
-	var logged string          // the latest error
-	var wasFull, wasAmple bool // wasAmple: since the latest warning
+	var logged string          // the latest message that was logged as an error
+	var wasFull, wasAmple bool // wasAmple: there was enough space at some time since the latest warning
 	for ticks := time.Tick(time.Second); ; {
 		isFull, warning := s.space.Level() >= diskspace.Full, s.spaceWarning()
 		wasAmple = wasAmple || warning == ""

@@ -53,8 +53,8 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 		s.onClose(func(context.Context) error { page.Close(); return nil })
 	}
 	h := newHTTP(mux)
-	// Close does not wait for requests in flight, because monitoring repeats them. Ignore its error: with HTTPS, it closes the
-	// socket twice, and the second close fails.
+	// Close does not wait for requests in flight. That is harmless, because monitoring systems repeat their requests. Ignore the
+	// error: with HTTPS, Close closes the socket twice, and the second attempt fails.
 	s.onClose(func(context.Context) error { _ = h.Close(); return nil })
 	s.serve("http", func() error { return access.Serve(h, limitConnections(socket, s.fileLimits.http)) })
 }
@@ -155,9 +155,9 @@ func newHTTP(mux *http.ServeMux) *http.Server {
 	return &http.Server{
 		Handler:        http.MaxBytesHandler(catchPanics(mux), 64<<10),
 		MaxHeaderBytes: 32 << 10,
-		// This covers the whole request. net/http can take another 500 ms to close the connection.
+		// ReadTimeout covers the whole request. net/http can take another 500 ms to close the connection.
 		ReadTimeout: 9500 * time.Millisecond,
-		// net/http/pprof extends this by the requested duration of a profile.
+		// net/http/pprof extends WriteTimeout by the requested duration of a profile.
 		WriteTimeout: 30 * time.Second,
 		IdleTimeout:  time.Minute,
 	}
@@ -180,7 +180,7 @@ type metricsHandler struct {
 	// lag returns the latest lag, or nil if it is not computed yet. On a follower, isLeader is false. The field itself is nil if
 	// lag metrics are off.
 	lag func(context.Context) (_ *lag.Snapshot, isLeader bool)
-	// topic returns a topic from the view, or nil.
+	// topic returns a topic from kcoord's cached view of the cluster's topics, or nil.
 	topic func(name string) *upstream.Topic
 }
 

@@ -40,7 +40,7 @@ func (s *server) watchIsolation() {
 // standing finds out whether the quorum works without this node. If this node has no leader, it asks the other sidecars whether
 // they have one. It uses their client ports, because the quorum ports may be the problem.
 func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
-	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // an unmoved broker does not need its sidecar
+	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // a broker that still holds its client ports needs no sidecar
 		return sidecars.Connected
 	}
 	status := q.replica.Status()
@@ -72,9 +72,9 @@ func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 	return sidecars.NoEvidence
 }
 
-// neededConfirmations returns how many other voters must report a leader before this node counts as isolated. A voter that cannot
-// pass requests to the leader may still replicate the log, and the quorum may depend on that. In that case, the confirming voters
-// must form a majority without this node.
+// neededConfirmations returns how many other voters must report a leader before this node counts as isolated. Normally one is
+// enough. But a voter that cannot pass requests to the leader may still replicate the log, and the quorum may depend on that
+// voter. In that case, the confirming voters must form a majority without this node.
 func neededConfirmations(s quorum.Status) int {
 	if s.HasLeader && s.Role != quorum.Observer {
 		return len(s.Voters)/2 + 1

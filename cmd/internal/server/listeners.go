@@ -29,7 +29,7 @@ func (s *server) openListeners() (l listeners, err error) {
 	}
 	page := ""
 	if s.printsPage() && s.config.HasPage && s.config.Admin != "" && s.config.IsDefault("http") {
-		page = "127.0.0.1:0" // a fixed port could take one that the user needs
+		page = "127.0.0.1:0" // use any free port, because the user may need a fixed one for something else
 	}
 	for _, one := range []struct {
 		listener *net.Listener

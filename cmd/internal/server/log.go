@@ -25,7 +25,7 @@ func newLog(c config.Config) *processlog.Log {
 		w = consoleWriter(os.Stderr, table.StyleFor(os.Stderr))
 	}
 	log := processlog.Open(w)
-	if !testing.Testing() { // a server in a test binary must crash, because clients would hide the panic with a retry
+	if !testing.Testing() { // in tests a panic must crash the server, because the clients' retries would hide it
 		log.HandlePanics()
 	}
 	return log
@@ -36,7 +36,7 @@ func newLog(c config.Config) *processlog.Log {
 func consoleWriter(out io.Writer, s table.Style) io.Writer {
 	return zerolog.ConsoleWriter{
 		Out: out, NoColor: !s.Colors,
-		TimeFormat: "15:04:05.000Z", TimeLocation: time.UTC, // commands would take a local time for UTC
+		TimeFormat: "15:04:05.000Z", TimeLocation: time.UTC, // kcoord's commands read a time without a zone as UTC
 		FormatFieldValue: func(v any) string { return table.Plain(fmt.Sprintf("%s", v)) },
 		FormatPrepare: func(event map[string]any) error {
 			if message, ok := event[zerolog.MessageFieldName].(string); ok {

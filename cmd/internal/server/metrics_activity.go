@@ -42,7 +42,7 @@ func writeActivity(w *bufio.Writer, s *lag.Snapshot) {
 			return lines
 		}
 		for t := range g.Topics() {
-			if g.WithoutEnd == 0 || !t.IsPartial() { // a part of the sum would look like a rewind
+			if g.WithoutEnd == 0 || !t.IsPartial() { // skip an incomplete sum, which would look like a rewind of the offsets
 				lines = appendNumber(appendTopic(append(lines, prefix...), t.Name), t.OffsetSum())
 			}
 		}

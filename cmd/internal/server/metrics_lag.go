@@ -121,7 +121,7 @@ func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	}
 	writeGroups(w, s, gaugeUnknown, func(lines, prefix []byte, g *lag.Group) []byte {
 		reasons := [...]string{"no_commit", "beyond_end", "no_end", "no_age"}
-		if g.IsShare() { // the broker reports a start offset only after the first acknowledgement
+		if g.IsShare() { // a share group has no start offset until its first acknowledgement
 			reasons[0] = "no_ack"
 		}
 		for i, n := range [...]int{g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge} {

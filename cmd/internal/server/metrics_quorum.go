@@ -66,7 +66,7 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 	count(descSnapshots, s.SnapshotsInstalled, "installed")
 	gauge(descSnapshotBytes, float64(s.SnapshotReceived), "received")
 	gauge(descSnapshotBytes, float64(s.SnapshotSize), "total")
-	if s.HasLeader { // otherwise the roster may be stale
+	if s.HasLeader { // without a leader, the list of members may be stale
 		for node, broker := range goneNodes(s) {
 			gauge(descNodeGone, 1, strconv.Itoa(int(node)), broker)
 		}
@@ -78,7 +78,7 @@ func (m *quorumMetrics) Collect(ch chan<- prometheus.Metric) {
 		gauge(descVoterLag, float64(max(d.HighWatermark-max(v.End, 0), 0)), node)
 		gauge(descVoterUp, oneIf(!v.Health.Stalled && !v.Health.IsFull() && (v.Node == d.Leader || time.Since(v.LastFetch) < maxVoterSilence)), node)
 	}
-	latest := map[int32]quorum.Progress{} // a node can have an old disk and a new one
+	latest := map[int32]quorum.Progress{} // a node can be listed twice, with its old disk and its new one
 	for _, p := range slices.Concat(d.Voters, d.Observers) {
 		if !p.LastFetch.Before(latest[p.Node].LastFetch) {
 			latest[p.Node] = p

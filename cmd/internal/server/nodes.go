@@ -24,7 +24,7 @@ type nodes struct {
 	// coordinator refuses requests by itself. The admin API uses it only after this process has led.
 	latest atomic.Pointer[coordinator.Node]
 	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
-	marker atomic.Pointer[backup.Marker]    // for the log of latest
+	marker atomic.Pointer[backup.Marker]    // marks backups in the log of the latest coordinator
 }
 
 // openNode opens a coordinator. The caller sets the options that concern storage.
@@ -55,7 +55,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	node.ConfigureMirror(mirrorConfig(s.current.Mirror)) // first, because restored groups are already being compared
+	node.ConfigureMirror(mirrorConfig(s.current.Mirror)) // do this first, because restored groups are already being compared with the broker
 	node.Configure(s.current.Group)                      // the settings may have changed meanwhile
 	node.LimitTxns(s.current.Txn.MaxTimeout, s.current.Txn.Expiration)
 	node.ConfigureHistory(s.historyConfig(s.current))

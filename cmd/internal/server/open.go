@@ -35,8 +35,8 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	if l.kafka != nil {
 		advertised = s.clientListeners[0].address()
 	}
-	// If the process gets a stop signal during startup, the writes that wait for disk space fail. After startup, a signal lets
-	// them keep waiting, because the clients must be drained first.
+	// A stop signal during startup makes the writes that wait for disk space fail. After startup, such writes keep waiting
+	// despite a signal, because the clients must be drained first.
 	waiting, endWaiting := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, endWaiting)()
 	if err := s.openStorage(waiting); err != nil {
@@ -114,7 +114,7 @@ func (s *server) openStorage(ctx context.Context) error {
 	if err := datafolder.ClaimShards(s.config.Data, datafolder.TxnShardsFile, s.config.TxnShards); err != nil {
 		return err
 	}
-	if isNew { // until the broker says otherwise
+	if isNew { // assume that the brokers have an authorizer, until a broker says otherwise
 		if err := datafolder.RememberAuthorizer(s.config.Data, true); err != nil {
 			return err
 		}

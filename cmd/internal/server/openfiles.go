@@ -16,7 +16,7 @@ type fileLimits struct {
 // most maxReserved.
 const (
 	minReserved = 160
-	maxReserved = 2000 // twice as many as pebble opens
+	maxReserved = 2000 // twice the number of files that pebble keeps open by default
 )
 
 // filesPerPipe allows one pipe for every 32 files that clients may use. A pipe takes two files, so pipes take at most a sixteenth

@@ -32,7 +32,7 @@ type quorumNode struct {
 	membership *datafolder.Membership
 	port       *controller.Port
 	store      *raftlog.Store
-	writes     pebblelog.WriteTimer // of the store
+	writes     pebblelog.WriteTimer // times the writes of store
 	replica    *quorum.Replica
 	opened     chan struct{}            // closed when replica is set
 	addresses  map[string]proxy.Address // where clients reach this node, by listener
@@ -41,7 +41,7 @@ type quorumNode struct {
 	finalized      atomic.Pointer[upgrade.Finalized] // read from this node's log
 	leaderInfo     atomic.Pointer[parsedInfo]
 	standbys       atomic.Pointer[[]kafka.Peer]
-	reportedSilent []int32 // by the latest leader that this node has followed; only watch uses it
+	reportedSilent []int32 // the silent voters, as the last followed leader reported them; only watch uses this field
 
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
 	workingPorts                 *workingPorts // only for gateways
@@ -132,8 +132,9 @@ func (q *quorumNode) fail(err error) {
 	q.s.fail(err)
 }
 
-// serve serves the quorum port. Call it as the last step of the startup. It registers the handover of the leadership, which must
-// be the first step of the shutdown, so that clients find the next leader while this node drains.
+// serve serves the quorum port. Call it as the last step of the startup, because the shutdown runs in reverse order. serve
+// registers the handover of the leadership, which must come first in the shutdown, so that clients find the next leader while
+// this node drains.
 func (q *quorumNode) serve(a *admin.Server) {
 	calls, forwarded := q.port.Listener(controller.Calls), q.port.Listener(controller.Admin)
 	go q.serveFollowers(calls)

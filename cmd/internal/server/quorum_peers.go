@@ -54,19 +54,19 @@ type info struct {
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
-	// ClosedPorts lists the ports that were removed from Ports. Another node still probes these ports while it is cut off from
-	// the quorum, because it would not be told if they opened again.
+	// ClosedPorts lists the ports that were removed from Ports. A node that is cut off from the quorum still probes these ports,
+	// because it has no other way to learn that they have opened again.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
 	// Claims lists the entries of Ports that all gateways must keep giving to clients, until the producers at these ports are
 	// drained: see package reroute.
 	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
 	// Missed lists the running brokers that this node cannot reach.
 	Missed []int32 `json:"missed"`
-	// Shared is nil without sidecar.takes.port.
+	// Shared is the state of the ports that a sidecar shares with its broker. It is nil without the setting sidecar.takes.port.
 	Shared *sidecars.SharedPorts `json:"shared,omitempty"`
 	// IsLeaving means that a gateway shuts down.
 	IsLeaving bool `json:"isLeaving,omitempty"`
-	// Address tells whether the address that clients get for the node leads to it.
+	// Address says whether clients reach this node at the address that they are given for it.
 	Address clientpath.Verdict `json:"address,omitempty"`
 }
 
@@ -142,7 +142,8 @@ func (i info) peer(node int32) kafka.Peer {
 }
 
 // clientAddress returns the address that other nodes give to clients for this node. If the advertised host is 0.0.0.0, the host
-// of the quorum port replaces it. Other nodes cannot use the host that the client has connected to, because that is their own.
+// of the quorum port replaces it. The host that the client has connected to would be wrong here, because it belongs to the node
+// that answers the client.
 func clientAddress(advertised, quorumHost string) (proxy.Address, error) {
 	host, port, err := net.SplitHostPort(advertised)
 	number, portErr := strconv.Atoi(port)
@@ -338,9 +339,11 @@ func majorityHeardAt(voters []quorum.Progress) time.Time {
 	return latestFirst[len(voters)/2].LastFetch
 }
 
-// reachOf returns the quorum.Reach of each voter, which affects the choice of the leader. It matters because a leader cannot end
-// transactions at a broker that it cannot reach, and many clients cannot find a sidecar whose broker is missing in Metadata. The
-// argument staying is set while this node's broker stops, and lists the brokers that keep running.
+// reachOf returns the quorum.Reach of each voter, which affects the choice of the leader. It matters for two reasons. A leader
+// cannot end transactions at a broker that it cannot reach. And many clients cannot find a sidecar whose broker is missing in
+// Metadata.
+//
+// The argument staying is set only while this node's broker stops. It lists the brokers that keep running.
 func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters

@@ -87,9 +87,9 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 // Role implements kafka.Quorum.
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
-// maxElection is how long FindCoordinator waits for the next leader. It is also one summand of electionWait. The election in a
-// busy quorum can take longer. The wait is short nevertheless, because it also delays the requests for the brokers while the
-// quorum has no majority.
+// maxElection is how long FindCoordinator waits for the next leader. It is also a part of electionWait. An election in a busy
+// quorum can take longer. But the wait must be short, because it also delays the requests for the brokers while the quorum has no
+// majority.
 const maxElection = 2 * time.Second
 
 // AwaitLeader implements kafka.Quorum.
@@ -147,7 +147,7 @@ func (q *quorumNode) serveFollowers(l net.Listener) {
 }
 
 func (q *quorumNode) serveFollower(nc net.Conn) {
-	// Followers learn about a leader before it has opened its coordinator.
+	// Wait briefly for this node's coordinator to open, because followers learn about a new leader before that.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	r, leads := q.roles.await(ctx, func(r *role) bool { return r.node != nil })
 	cancel()

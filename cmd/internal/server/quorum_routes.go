@@ -28,7 +28,7 @@ func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 		if l.Gateway == nil {
 			continue
 		}
-		own, _ := clientAddress(l.address(), "") // join has checked it
+		own, _ := clientAddress(l.address(), "") // quorumNode.join has already validated the address
 		ports[l.Name] = l.Gateway.Advertised(own.Host)
 		for _, at := range ports[l.Name] {
 			if at.Host == "" {
@@ -172,8 +172,9 @@ func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	return voters, true
 }
 
-// routes assigns each broker on a listener to a voter's port, and returns these addresses. The broker's id selects the voter. If
-// that voter has no port for some of its brokers, they are spread over the other voters.
+// routes assigns each broker on a listener to a voter's port, and returns these addresses. A broker normally goes to the voter at
+// the index broker id modulo the number of voters. If that voter has no port for the broker, the broker goes to another voter
+// that has one. Such brokers are spread over the other voters.
 func routes(voters []info, listener string) map[int32]proxy.Address {
 	candidates := map[int32][]proxy.Address{}
 	for _, v := range voters {

@@ -173,7 +173,7 @@ func (s *server) logDifferences() {
 		if slices.ContainsFunc(s.differences, func(d config.Difference) bool { return d.Key == old.Key }) {
 			continue
 		}
-		if x, _ := s.current.Explain(old.Key); old.IsHidden { // the key is known
+		if x, _ := s.current.Explain(old.Key); old.IsHidden { // Explain fails only for an unknown key
 			s.log.Info().Msgf("kcoord now uses %s=%s", old.Key, x.Value)
 		} else {
 			s.log.Info().Msgf("kcoord uses %s=%s, like the brokers", old.Key, x.Value)
@@ -193,7 +193,7 @@ func (s *server) kafkaLimits(c config.Config) kafka.Limits {
 	for _, l := range c.Listeners {
 		ofListener[l.Name] = l.MaxConnections
 	}
-	const none = -1 // in kafka.Limits, 0 stands for the default
+	const none = -1 // no limit; in kafka.Limits, 0 would select the default
 	return kafka.Limits{
 		MaxRequestBytes: c.MaxRequestBytes, MaxIdle: c.MaxIdle, BrokerMaxIdle: c.BrokerMaxIdle,
 		MaxConnections: cmp.Or(c.MaxConnections, none), MaxConnectionsPerIP: cmp.Or(c.MaxConnectionsPerIP, none),

@@ -72,7 +72,7 @@ type server struct {
 
 	followedFiles chan config.BrokersFile // see clearPort
 	failed        chan error              // errors that end the process
-	instance      string                  // random id by which kcoord's commands recognize this process
+	instance      string                  // the id by which kcoord's commands recognize this process: random, or the same for all nodes of a quorum
 	listening     atomic.Bool             // true while kcoord accepts Kafka clients
 	closers       []func(context.Context) error
 	coreClosers   int // how many of the first closers belong to storage, the broker and the coordinator
@@ -87,7 +87,7 @@ type server struct {
 	logins          logins
 
 	brokerSettings *brokersettings.Watcher
-	differences    []config.Difference // as they were last logged
+	differences    []config.Difference // the differences from the brokers' settings, as last logged
 
 	// Only the goroutine of Run changes these fields.
 	mu      sync.Mutex

@@ -33,8 +33,8 @@ type sharedPort struct {
 	cleared atomic.Pointer[localuser.Socket]
 
 	// Only inspect uses these fields.
-	followed     localuser.Socket // the latest whose TLS settings kcoord has applied
-	limitMistake error            // it lasts as long as that socket, because the broker reads its file only at its start
+	followed     localuser.Socket // the broker's socket at the time when kcoord last applied the broker's TLS settings
+	limitMistake error            // a wrong connection limit in the broker's file; it lasts until the broker restarts and rereads the file
 }
 
 func (p *sharedPort) mayOpen() bool {
@@ -130,7 +130,7 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 	hadPort, fileMistake := l.hasPort(), s.clearPort(l)
 	before, now := l.finding(), l.shared.Inspect(ctx)
 	now.Mistake = cmp.Or(now.Mistake, fileMistake)
-	if hadPort || l.hasPort() { // the socket is this process's, which may have the same user as the broker
+	if hadPort || l.hasPort() { // the socket on the port is kcoord's own, but looks like the broker's if both run as the same user
 		now.BrokerHasPort = false
 	}
 	l.shared.latest.Store(&now)
@@ -152,7 +152,7 @@ func (s *server) clearPort(l *clientListener) error {
 		return p.limitMistake
 	}
 	file, err := s.config.ReadBrokersFile()
-	if err != nil && l.TLS != nil { // the file may now demand certificates
+	if err != nil && l.TLS != nil { // the unreadable file may now require client certificates
 		p.cleared.Store(nil)
 		return fmt.Errorf("listener %s cannot read the broker's TLS settings, so its port stays closed: %w", l.Name, err)
 	} else if err == nil {
@@ -162,7 +162,7 @@ func (s *server) clearPort(l *clientListener) error {
 	case stricter != nil && !l.config.Upstream.Protocol.HasTLS():
 		p.cleared.Store(nil)
 		return fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", stricter)
-	case err != nil && l.config.SSL.ChecksClients(): // the old trust store may admit others
+	case err != nil && l.config.SSL.ChecksClients(): // the old trust store may admit clients that the broker now refuses
 		return fmt.Errorf("listener %s cannot follow the broker's file, so its port stays closed: %w", l.Name, err)
 	case err != nil:
 		p.cleared.Store(&socket)

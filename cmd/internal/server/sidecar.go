@@ -47,7 +47,7 @@ func (q *quorumNode) sidecars() (all []sidecars.Node) {
 	for _, m := range slices.Concat(status.Observers, status.Voters) {
 		i := infoOf(m)
 		n := sidecars.Node{ID: m.Node, Broker: i.Broker, Shared: i.Shared, IsLost: i.Address == clientpath.Lost, IsGone: m.IsGone}
-		if i.Port == 0 || m.IsGone { // without a port, the node has shared nothing yet
+		if i.Port == 0 || m.IsGone { // Port is 0 until the node has published its info
 			n.Broker = latestBrokerOf(m)
 		}
 		for _, at := range i.Listeners {
@@ -72,7 +72,7 @@ func (q *quorumNode) LeaderSeesDataBrokers() bool {
 // sidecar.takes.port, the broker may have a listener that only kcoord's own account uses. The result leaves out that listener.
 func (s *server) unservedListeners(f *sidecars.Facts) []string {
 	c, _ := s.upstream.Cluster()
-	if !f.HasSidecar(c.NodeID) { // status reports that instead
+	if !f.HasSidecar(c.NodeID) { // the status reports the missing sidecar instead
 		return nil
 	}
 	addresses := f.Sidecars[c.NodeID]

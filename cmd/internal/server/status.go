@@ -26,7 +26,7 @@ func (s *server) statusReader(a *admin.Server) health.Reader {
 
 // askNode returns the condition of another node.
 func (q *quorumNode) askNode(ctx context.Context, address string) (*adminpb.NodeCondition, error) {
-	conn, err := admin.DialLeader(func(ctx context.Context) (net.Conn, error) { return q.dial(ctx, address, controller.Admin) }) // followers serve this too
+	conn, err := admin.DialLeader(func(ctx context.Context) (net.Conn, error) { return q.dial(ctx, address, controller.Admin) }) // works for followers too
 	if err != nil {
 		return nil, err
 	}

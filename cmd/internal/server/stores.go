@@ -16,7 +16,7 @@ type watchedFiles struct {
 	setting    string
 	reload     func() (changed bool, err error)
 	afterError string // describes the state after a failed reload
-	lastErr    string // an error is logged only once
+	lastErr    string // the latest error, kept so that it is logged only once
 }
 
 // watchFiles registers the files of a setting for reloadFiles. Call it only during startup.

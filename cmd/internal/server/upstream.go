@@ -96,7 +96,8 @@ func (s *server) upstreamOptions() (o upstream.Options, err error) {
 	return o, err
 }
 
-// retireProducers prepares the log for another Kafka cluster.
+// retireProducers retires all producer ids in the log, so that the data folder can be used with another Kafka cluster. It fails
+// in a quorum.
 func (s *server) retireProducers(reason string) error {
 	if s.quorum != nil {
 		return usererror.Errorf("%w, and the setting cluster.id cannot move a quorum to another cluster: correct upstream, or follow https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#rebuild-the-kafka-cluster", upstream.ErrOtherCluster)
@@ -156,7 +157,7 @@ func (s *server) logUpstream(ctx context.Context) {
 	}
 	if c, ok := s.upstream.Cluster(); ok {
 		at := s.config.Upstream
-		if l := s.config.Account.Shared; l != nil { // the broker may not have moved yet
+		if l := s.config.Account.Shared; l != nil { // the broker may not listen on loopback yet, so log the clients' address
 			at = cmp.Or(l.Advertise, l.Listen)
 		}
 		s.log.Info().Str("cluster", c.ID).Int32("node", c.NodeID).Msgf("the broker at %s responds", at)

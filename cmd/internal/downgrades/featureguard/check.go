@@ -40,7 +40,7 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	if err == nil && crossed == nil && len(own)+len(atBrokers) == 0 && unchecked == "" {
 		return to, "", nil
 	}
-	if err == nil && avoided != nil { // the refusal offers --unsafe, so it must name all that this would lose
+	if err == nil && avoided != nil { // the refusal suggests --unsafe, so it must list everything that --unsafe would lose
 		own, err = g.ownObstacles(ctx, ownTarget(now, r))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -62,8 +62,8 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	return to, "kcoord refuses this downgrade, and nothing was changed. " + reasons + " To downgrade anyway, add --unsafe.", nil
 }
 
-// summarize returns a sentence and a trailing space, or "" if there are no obstacles. For each obstacle, the sentence lists the
-// first few groups or transactional ids.
+// summarize describes the obstacles in one sentence with a trailing space, or returns "" if there are none. For each obstacle,
+// the sentence lists the first few groups or transactional ids.
 func summarize(where string, obstacles []features.Obstacle) string {
 	if len(obstacles) == 0 {
 		return ""
@@ -92,7 +92,7 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 	}
 	_, err = g.own.Change(ctx, upgrade.Change{To: to, DryRun: true})
 	switch {
-	case isOnlyIncompatible(err): // the versions of the cluster decide: see ownPart
+	case isOnlyIncompatible(err): // no obstacle: only the cluster's versions decide on compatibility (see ownPart)
 		err = nil
 	case errors.Is(err, mv.ErrLossy), errors.Is(err, upgrade.ErrUnsupported), errors.Is(err, upgrade.ErrRewriting):
 		obstacles, err = obstaclesOf(err), nil
@@ -112,8 +112,8 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 
 const producersRemedy = "Go to transaction.version=1 first, restart their producers, and commit one transaction with each id. " + rollback.RetireIDs + "."
 
-// producerObstacle returns the obstacle that the producers of these transactional ids pose to a downgrade, because of transaction
-// version 2. It returns nil if there are no ids.
+// producerObstacle returns an obstacle for transactional ids whose producers have used, or may use, transaction version 2. It
+// returns nil if there are no ids.
 func producerObstacle(ids []string, verb string) []features.Obstacle {
 	if len(ids) == 0 {
 		return nil
@@ -130,7 +130,7 @@ func isOnlyIncompatible(err error) bool {
 }
 
 // checkBrokers returns the incompatible metadata versions that the request would cross, and the obstacles in the brokers'
-// records. If it cannot read these records, the result unchecked explains that in whole sentences.
+// records. If it cannot read these records, it sets unchecked to a message that tells the operator why.
 func (g *Guard) checkBrokers(ctx context.Context, r features.Request) (crossed mv.Crossed, obstacles []features.Obstacle, unchecked string) {
 	var from, to mv.Target
 	versions, err := g.brokers.Versions(ctx)

@@ -43,7 +43,8 @@ type Brokers interface {
 }
 
 const (
-	// pollInterval is how often the guard checks a pending request, or a rewrite that delays a request.
+	// pollInterval is how often the guard polls while a request is pending, or while a request waits for a rewrite of kcoord's
+	// records.
 	pollInterval = 250 * time.Millisecond
 	// maxPending is how long the guard waits for the cluster to show the requested levels. After that, it drops the pending
 	// request. By default, a broker stops waiting for the controller after a minute.
@@ -72,7 +73,7 @@ func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err er
 	switch r := c.Request; c.Step {
 	case features.Check, features.Begin:
 		refusal, err := g.begin(ctx, r, c.Step == features.Check)
-		if err != nil && !isEndOfTerm(err) { // a retry would fail too, and would hide the cause
+		if err != nil && !isEndOfTerm(err) { // refuse the request: a retry would fail too, and would hide the cause
 			return "Nothing was changed, because kcoord cannot check the request: " + explain(err) + ".", nil
 		}
 		return refusal, err
@@ -162,7 +163,7 @@ func (g *Guard) follow(ctx context.Context, r features.Request) (refusal string,
 	if ctx.Err() != nil || errors.Is(err, upgrade.ErrRewriting) {
 		return "", err
 	}
-	// A deposed leader cannot drop the request, so the next leader tries again.
+	// If this node is no longer the leader, drop fails. The request then stays pending, and the next leader tries again.
 	if err := g.drop(r); err != nil {
 		return "", err
 	}
@@ -199,7 +200,7 @@ func (g *Guard) drop(r features.Request) error {
 // cluster never shows them. It returns when ctx ends.
 func (g *Guard) Run(ctx context.Context) {
 	var watched *features.Request
-	var unseen time.Duration // counts only the time in which the cluster answers
+	var unseen time.Duration // how long the cluster has answered without showing the requested levels
 	for wait.Sleep(ctx, pollInterval) == nil {
 		r := g.own.Pending()
 		if r != watched {

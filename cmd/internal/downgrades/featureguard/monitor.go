@@ -47,8 +47,8 @@ type Monitor struct {
 	needs atomic.Pointer[[]features.Need]
 
 	// Only Run uses these fields.
-	warned map[string]bool // by feature
-	levels mv.Levels       // of the cluster
+	warned map[string]bool // by feature: whether the log has warned that its level is too low
+	levels mv.Levels       // the cluster's feature levels at the latest check
 }
 
 // NewMonitor returns a monitor. The function cluster returns a broker's latest response, or nil while no broker responds.
@@ -71,7 +71,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	var comparedAt time.Time
 	for {
 		cluster := m.cluster()
-		if cluster == nil || len(cluster.FinalizedFeatures) == 0 { // a broker that starts has none, like one with ZooKeeper
+		if cluster == nil || len(cluster.FinalizedFeatures) == 0 { // a broker reports no features while it starts, or with ZooKeeper
 			m.needs.Store(nil)
 		} else {
 			hasDropped := m.noteLevels(cluster)
@@ -162,7 +162,7 @@ func (m *Monitor) affectedGroups(ctx context.Context, cluster *kmsg.ApiVersionsR
 	own := m.own.Finalized()
 	isOn := features.Level(cluster, mv.GroupVersion.String()) > 0
 	isExpected := IsKafka4ForGood(cluster) || own.ClusterHadGroupVersion
-	if !isOn && isExpected && own.Levels[mv.GroupVersion] > 0 { // at level 0, a rewrite deletes kcoord's consumer groups
+	if !isOn && isExpected && own.Levels[mv.GroupVersion] > 0 { // if kcoord's own level is 0, a rewrite deletes its consumer groups anyway
 		if groups, err = m.own.ConsumerGroups(ctx); err != nil {
 			return nil, err
 		}
@@ -191,7 +191,7 @@ func needOf(cluster *kmsg.ApiVersionsResponse, f mv.Feature, names []string, nou
 		return need
 	}
 	need.Text += "Raise the feature. "
-	if f == mv.TransactionVersion { // after a failed write, a broker blocks the id until it loads it again
+	if f == mv.TransactionVersion { // after a failed write, a broker blocks the transactional id until it reloads that id
 		need.Text += "Then restart the brokers one at a time, because their own transactions may hang and block consumers. "
 	}
 	need.Text += "To lower the feature safely afterwards, send the downgrade through kcoord, which names the steps. The command raises the feature."

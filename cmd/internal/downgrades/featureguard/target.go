@@ -46,9 +46,10 @@ func ownTarget(now mv.Target, r features.Request) mv.Target {
 	return withVersion(now, version, levels)
 }
 
-// ownPart returns the part of a request that applies to kcoord's own records. These may have a newer version than the cluster, so
-// a downgrade can be compatible for the cluster but incompatible for them. In that case the records keep their metadata.version,
-// unless the request is an unsafe downgrade. The second result lists the incompatible versions that were avoided.
+// ownPart returns the part of a request that applies to kcoord's own records. The records may have a newer version than the
+// cluster, so a downgrade can be compatible for the cluster but incompatible for the records. In that case the records keep their
+// metadata.version, unless the request is an unsafe downgrade. The second result lists the incompatible versions that were
+// avoided.
 func ownPart(now mv.Target, r features.Request) (part features.Request, avoided mv.Crossed) {
 	avoided = mv.IncompatibleBetween(now.Version, ownTarget(now, r).Version)
 	if avoided == nil || r.IsUnsafe {

@@ -32,7 +32,7 @@ var effects = []Effect{groupsNotLoaded, idsNotLoaded, consumerGroupsStop, stream
 // Affected lists the groups or transactional ids that a downgrade affects in the same way.
 type Affected struct {
 	Effect  Effect `yaml:"effect"`
-	Reason  Text   `yaml:"reason"` // a clause without the names
+	Reason  Text   `yaml:"reason"` // describes the effect in a clause, without listing Names
 	Names   []Text `yaml:"names"`  // sorted; may be empty
 	AtLeast bool   `yaml:"at_least"`
 }
@@ -99,7 +99,7 @@ func (s *Survey) noteEffects(rec *record) {
 		s.affect(streamsGroupsStop, names...)
 	case rec.log == mv.GroupLog && strings.HasPrefix(typ, "ShareGroup") && rec.lost&mv.WholeRecord != 0:
 		s.affect(shareGroupsStop, names...)
-	case stopsLoad(rec.outcome): // addFailure notes the names of the whole partition
+	case stopsLoad(rec.outcome): // addFailure records this effect, for all lost groups or ids of the partition
 	case rec.log == mv.GroupLog:
 		s.affect(groupsLoseData, names...)
 	default:

@@ -10,7 +10,7 @@ import (
 
 // judge predicts how a given Kafka release would handle each record of a coordinator's log.
 type judge struct {
-	last     mv.Version // of the release
+	last     mv.Version // the newest metadata.version that the release knows
 	reader   mv.Reader
 	rewriter *mv.Rewriter
 	scratch  []byte
@@ -85,7 +85,8 @@ func (j *judge) judge(log mv.Log, f recordbatch.Frame, r *recordbatch.Record) ve
 	return v
 }
 
-// read decodes only the first intact record of each layout. The rewriter has already found out which records are intact.
+// read returns how the release reads a record. To save time, it decodes only the first intact record of each layout, and caches
+// the outcome. The rewriter's result tells whether the record is intact.
 func (j *judge) read(log mv.Log, r *recordbatch.Record, rewritten mv.Result) reading {
 	l, isIntact := layout{log, prefixOf(r.Key), prefixOf(r.Value)}, rewritten.Action != mv.Delete && r.Value != nil
 	if known, ok := j.readings[l]; ok && isIntact {

@@ -10,7 +10,8 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// groupFeatures maps each feature whose level 0 turns off a kind of group to that effect. Other levels do not affect groups.
+// groupFeatures lists the features that turn off a kind of group at level 0, each with the resulting effect. Other levels do not
+// affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
 
 // When kcoord takes over a group or transactional id, the old records stay at the broker. Clients that use kcoord do not rewrite
@@ -41,7 +42,7 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 	// A version that kcoord does not know is newer than all others.
 	isOlder := to.Version.Known() && (!from.Version.Known() || to.Version < from.Version && to.Version.Release() != from.Version.Release())
 
-	target := mv.TargetOf(mv.Latest) // with all features, so that those that were off before do not count
+	target := mv.TargetOf(mv.Latest) // start with all features on, so that a feature that was already off causes no obstacle
 	if isOlder {
 		target.Version, target.Release = to.Version, mv.ReleaseOf(to.Version)
 		if to.Release != (mv.Release{}) {
@@ -61,9 +62,9 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 		// too.
 		s.judge.writesVersion0, reads[mv.TransactionsLog], caused = true, true, append(caused, idsTooNew, idsLoseData)
 	}
-	// A follower replica may still have superseded records that its leader has compacted away. Otherwise the two are equal. Such
-	// records can keep a broker from loading the partition only in a release without KIP-915. For other releases, the followers
-	// need not be read.
+	// A follower replica differs from its leader only by superseded records that the leader has already compacted away. Such
+	// records can keep a broker from loading the partition, but only in a release without KIP-915. So skip the followers for all
+	// other releases.
 	s.skipsFollowers = target.Release.Tolerates()
 
 	for _, log := range Logs {

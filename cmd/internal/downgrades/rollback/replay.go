@@ -23,7 +23,7 @@ type record struct {
 	hasEntity bool
 
 	isTombstone bool
-	key, value  []byte // nil in a kept record that loses nothing
+	key, value  []byte // set to nil to save memory if the rollback does not affect the record
 }
 
 func entityOf(log mv.Log, key []byte) (string, bool) {
@@ -46,7 +46,7 @@ type Replay struct {
 	partition int32
 
 	current map[string]record
-	pending map[int64]map[string]record // by producer
+	pending map[int64]map[string]record // the records of open transactions, by producer id and key
 	failure *record                     // the first record that stops the load
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 // WorstReplica chooses the replica of a partition to replay. It prefers a replica with a record that the older release cannot
-// load, and otherwise returns recent. Replicas differ because each broker compacts its own, and any of them can become the
-// leader. The error comes from the first unreadable replica in others; the result is valid even then.
+// load, and otherwise returns the argument recent. Replicas differ because each broker compacts its own copy, and any replica can
+// become the leader. The error comes from the first unreadable replica in others; the result is valid even then.
 func WorstReplica[R any](s *Survey, log mv.Log, recent R, others []R, read func(R, func(*recordbatch.Scanned) error) error) (_ R, unread error) {
 	check := func(b *recordbatch.Scanned) error { return s.checkLoad(log, b) }
 	for _, other := range others {
@@ -19,7 +19,7 @@ func WorstReplica[R any](s *Survey, log mv.Log, recent R, others []R, read func(
 			unread = cmp.Or(unread, err)
 		case read(recent, check) == nil:
 			return other, unread
-		default: // the replay meets the same record or error
+		default: // recent fails too, so its replay will report the problem
 			return recent, unread
 		}
 	}

@@ -129,7 +129,7 @@ type FailedPartition struct {
 	Log       string `yaml:"log"`
 	Partition int32  `yaml:"partition"`
 	Outcome   string `yaml:"outcome"`
-	Offset    int64  `yaml:"offset"` // of the first record that stops the load
+	Offset    int64  `yaml:"offset"` // the offset of the first record that stops the load
 	Entities  int    `yaml:"entities"`
 	Names     []Text `yaml:"names"`
 

@@ -52,7 +52,7 @@ func (s *Survey) clientSteps() (steps []string) {
 	switch {
 	case level > 1:
 		steps = append(steps, s.runFeatures("downgrade --feature transaction.version=1."))
-	case level == 0 && hasIDs: // a failed write blocks its id until the broker loads it again
+	case level == 0 && hasIDs: // after a failed write, a broker blocks the transactional id until it reloads that id
 		steps = append(steps, s.runFeatures("upgrade --feature transaction.version=1, and restart the brokers one after the other."))
 	}
 	switch {

@@ -36,16 +36,16 @@ type Survey struct {
 	tallies map[tallyKey]*tally
 
 	from    mv.Version // the cluster's metadata.version; 0 if it is not known
-	isNewer bool       // the cluster's metadata.version is higher than from, which is the latest known one
-	levels  mv.Levels  // of the cluster, if from is known
+	isNewer bool       // the cluster's metadata.version is newer than any that kcoord knows; from is then the latest known one
+	levels  mv.Levels  // the cluster's feature levels; valid only if from is known
 
 	affected    map[Effect]*nameSet
 	hasVersion1 bool // an id in idsTooNew has transaction version 1, because a broker at that level has aborted its transaction
 
 	skipsFollowers bool
 
-	tolerant      *judge // of firstTolerant
-	stopsTolerant bool   // a record stops even this release
+	tolerant      *judge // predicts how the release firstTolerant would handle a record
+	stopsTolerant bool   // even the release firstTolerant could not load one of the records
 }
 
 // NewSurvey begins the survey for a rollback.
@@ -60,8 +60,8 @@ func NewSurvey(to mv.Target) *Survey {
 type tallyKey struct {
 	log       mv.Log
 	typ       int16
-	what      mv.Fields  // a single one
-	outcome   mv.Outcome // mv.Read for a field
+	what      mv.Fields  // has exactly one bit set
+	outcome   mv.Outcome // mv.Read if the loss concerns only a field
 	isIgnored bool
 }
 

@@ -67,7 +67,7 @@ func (s *Survey) whyImpossible() string {
 // highest returns the highest level of a feature with which the older release starts.
 func (s *Survey) highest(f mv.Feature) int16 {
 	if f == mv.EligibleLeaderReplicasVersion && s.target.Version >= mv.V4_0_IV1 {
-		return 1 // Kafka 4.0 has it, but not as the default
+		return 1 // Kafka 4.0 supports level 1, although its default is 0
 	}
 	return f.Default(s.judge.last)
 }

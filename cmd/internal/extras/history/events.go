@@ -53,7 +53,7 @@ func (e *Events) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 // listAll repeats a ListEvents request until kcoord has read the history of all groups, or has stopped making progress.
 func listAll(ctx context.Context, api cli.API, req *adminpb.ListEventsRequest) (*adminpb.ListEventsResponse, error) {
-	const maxSetbacks = 3 // a new leader begins again
+	const maxSetbacks = 3 // progress can be lost, because a new leader reads the history from the start
 	for previous, setbacks := int32(math.MaxInt32), 0; ; {
 		resp, err := cli.Call(ctx, api.ListEvents, req)
 		pending := resp.GetPendingGroups()

@@ -165,8 +165,8 @@ func addRows(t *table.Table, e *adminpb.GroupEvent) {
 	}
 }
 
-// formatOffsets formats the offsets before and after a change. When a group moves between kcoord and the broker, the offset stays
-// the same. The event stores only kcoord's side, so both results show that offset.
+// formatOffsets formats the offsets before and after a change. A move of the group between kcoord and the broker does not change
+// the offset, but its event stores only kcoord's side. So for a move, both results show the offset that kcoord had or received.
 func formatOffsets(e *adminpb.GroupEvent, c *adminpb.OffsetMove) (before, after string) {
 	before, after = cli.FormatOptional(c.Before), cli.FormatOptional(c.After)
 	switch {

@@ -93,7 +93,7 @@ func (r *RestoreGroup) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return r.restore(ctx, a, r.Group, &adminpb.PlanRestoreRequest{Target: &adminpb.PlanRestoreRequest_Deleted{Deleted: true}})
 }
 
-// complete adds the flags to a request.
+// complete copies the values of the flags into a request.
 func (f *restoreFlags) complete(req *adminpb.PlanRestoreRequest) (err error) {
 	req.AllowMembers, req.Broker, req.Force, req.NowMs = f.DryRun, true, f.Force, time.Now().UnixMilli()
 	req.Partitions, err = cli.ParseTopics(f.Topic)

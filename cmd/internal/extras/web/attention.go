@@ -33,7 +33,7 @@ func (n *nowView) Findings() []finding {
 		}
 	}
 	leftOut := n.leftOut("This list leaves out %s with findings", "more group", int(n.Status.GetGroupsWithFindings()), ofGroups)
-	if n.isNarrowed() { // the table has each group's part of a shared accident
+	if n.isNarrowed() { // omit shared accidents, because each affected group in the table has its own finding
 		shared, ofGroups = nil, n.findingsInTable()
 		leftOut = n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", "other group",
 			int(n.Survey.GetAttention().GetCount()), ofGroups)
@@ -124,6 +124,6 @@ func (n *nowView) unknownParts() (all []finding) {
 
 // HistoryWarnings says what the list of deleted groups may lack.
 func (n *nowView) HistoryWarnings() []string {
-	sampled := n.Survey.GetSampled() // this has its own notice
+	sampled := n.Survey.GetSampled() // the page shows this warning in a separate notice
 	return slices.DeleteFunc(slices.Clone(n.Deleted.GetWarnings()), func(w string) bool { return sampled != "" && strings.Contains(w, sampled) })
 }

@@ -173,8 +173,8 @@ func (e event) effect() string {
 	return summarize(e.GetChanges(), e.GetKind() == "reset" && !e.IsWork() && !e.origin().IsRepair())
 }
 
-// summarize says how far some offsets have moved. Set skips only for a reset: after other changes, the consumers may have read
-// the records between the old and the new offsets.
+// summarize says how far some offsets have moved. If skips is set, it describes a forward move as skipped records. Set it only
+// for a reset: after other changes, the consumers may have read the records between the old and the new offsets.
 func summarize(moves []*adminpb.OffsetMove, skips bool) string {
 	var back, forward, deleted, set int64
 	for _, m := range moves {

@@ -11,19 +11,19 @@ import (
 
 // finding is a sentence about a problem. If Noun is set, the sentence consists of Noun, Name and Text, in this order.
 type finding struct {
-	Key              string // identifies it among the others while its text changes
-	Tone             string // the class that gives it its color: "bad" or "warn"
+	Key              string // identifies the finding across updates, even if its text changes
+	Tone             string // the CSS class for the finding's color: "bad" or "warn"
 	Noun, Name, Link string
 	Text             string
 	Since            *shownTime // nil if unknown
-	Age              string     // the time since then
+	Age              string     // how long ago Since was
 	Command          string     // may be empty
 	Note             string     // about the command; may be empty
 	SkipCommand      string     // may be empty
 	DismissCommand   string     // may be empty
-	Groups           []string   // some groups of a shared accident
-	Unnamed          int        // the number of its other groups
-	Folded           []finding  // if there are any, the finding is only a line that opens them
+	Groups           []string   // some of the groups that one command has changed by accident
+	Unnamed          int        // the number of affected groups that are not in Groups
+	Folded           []finding  // hidden findings; if set, this finding is only the line that expands them
 }
 
 // groupFinding converts a finding of the admin API. The page does not judge groups itself.

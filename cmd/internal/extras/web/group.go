@@ -58,11 +58,11 @@ type groupView struct {
 	Members paged[*adminpb.Member]
 	Offsets *offsetTables
 	Charts  charts
-	refused *adminpb.ListMemberChecksResponse // of all groups
+	refused *adminpb.ListMemberChecksResponse // covers all groups, not only this one
 
 	HistoryWarnings         []string // why the history may lack events
 	HistoryOff, IsTruncated bool
-	HasHistory              bool // the history has answered
+	HasHistory              bool // the calls that read the history have succeeded
 	HasPast                 bool // the group has a history, or will get one
 }
 
@@ -120,11 +120,11 @@ func loadGroup(ctx context.Context, v *view) any {
 	return g
 }
 
-// eventsSince merges a group's offset changes and member events. It returns the latest events since a time, oldest first. The
-// caller must already have removed earlier events from members, because only changes is filtered by that time.
+// eventsSince merges a group's offset changes and member events. It returns the latest events since a time, oldest first. It
+// filters only the argument changes by that time, so the argument members must not contain earlier events.
 func eventsSince(since int64, changes, members *adminpb.ListGroupEventsResponse) (events []*adminpb.GroupEvent, isTruncated bool) {
 	events = slices.DeleteFunc(slices.Clone(changes.GetEvents()), func(e *adminpb.GroupEvent) bool { return e.GetAtMs() < since })
-	mayLackChanges := changes.GetTruncated() && len(events) == len(changes.GetEvents()) // the list begins within the range
+	mayLackChanges := changes.GetTruncated() && len(events) == len(changes.GetEvents()) // the list was cut off within the time range
 	isTruncated = members.GetTruncated() || mayLackChanges
 	events = slices.Concat(members.GetEvents(), events)
 	slices.SortStableFunc(events, func(a, b *adminpb.GroupEvent) int { return cmp.Compare(a.GetAtMs(), b.GetAtMs()) })
@@ -155,9 +155,9 @@ func (g *groupView) Findings() (all []finding) {
 		shown := g.groupFinding(g.ID, f)
 		shown.Noun, shown.Text = "", "The group "+shown.Text
 		switch {
-		case shown.Command == g.Command("kcoord groups describe %s", g.ID): // this view shows the same
+		case shown.Command == g.Command("kcoord groups describe %s", g.ID): // that command would only repeat what this view shows
 			shown.Command = ""
-		case shown.Command == g.undoCommand() && g.Undo != nil && g.Undo.Refusal != "": // the plan is more exact than the finding
+		case shown.Command == g.undoCommand() && g.Undo != nil && g.Undo.Refusal != "": // the undo was refused when it was planned
 			shown.Command = ""
 		case shown.isUndo():
 			shown.Note = g.UndoNote()

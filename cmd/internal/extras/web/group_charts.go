@@ -17,10 +17,10 @@ import (
 type charts struct {
 	Lag, Offsets chart.Plot
 	LagUnknown   string   // why the lag has gaps
-	InSeconds    bool     // the unit of Lag
-	Chosen       string   // the only partition in Offsets, or ""
-	Legend       []string // for each line of Offsets
-	Zone         string   // of the ticks
+	InSeconds    bool     // Lag is in seconds instead of records
+	Chosen       string   // the partition that the visitor has chosen for Offsets, or ""
+	Legend       []string // a label for each line of Offsets
+	Zone         string   // the time zone of Ticks
 	Ticks        []chart.Tick
 	Lanes        paged[lane]
 	Rebalances   []chart.Mark
@@ -96,7 +96,7 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	}
 	events = append(movesAsSamples(events), now)
 
-	// Each partition has its first known offset from the start of the chart on. Otherwise the sum of the offsets would jump at
+	// Extend each partition's first known offset back to the start of the chart. Otherwise the sum of the offsets would jump at
 	// the first sample of each partition.
 	offsets, chosen := map[entity.TopicPartition]*int64{}, g.chosenPartition()
 	for _, e := range events {

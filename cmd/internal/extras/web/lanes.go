@@ -12,8 +12,8 @@ import (
 // lane is a row in the chart of members. It shows when the members with one client id were in their group.
 type lane struct {
 	Client  string // "" if the client id is empty or unknown
-	Members int    // now
-	Joins   int    // in the range
+	Members int    // the number of current members
+	Joins   int    // the number of joins within the chart's time range
 	Bars    []laneBar
 	left    int64 // the end of the latest bar
 }
@@ -98,9 +98,9 @@ func (g *groupView) clientIDs(events []*adminpb.GroupEvent) func(member string) 
 // A member's join is not recorded if the rebalance's list was truncated, or if the rebalance still runs. Its stay then begins at
 // the earliest time at which the member count proves that it was in the group.
 func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays []stay) {
-	until := map[string]int64{} // the members at the time that the loop has reached, and when they leave
+	until := map[string]int64{} // maps each member at the loop's current time to the end of its stay
 	begin := func(member string, at int64) {
-		if end, isMember := until[member]; isMember { // otherwise the list of those that left was cut
+		if end, isMember := until[member]; isMember { // a member is missing if a truncated event omits that it left
 			stays = append(stays, stay{member, at, end})
 			delete(until, member)
 		}
@@ -108,7 +108,7 @@ func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays 
 	for _, m := range g.Group.GetMembers() {
 		until[m.GetMemberId()] = axis.To
 	}
-	joins := map[string]int{} // of each member, up to the time that the loop has reached
+	joins := map[string]int{} // how often each member has joined, up to the loop's current time
 	for _, e := range events {
 		for _, member := range e.GetRebalance().GetJoined() {
 			joins[member]++

@@ -58,7 +58,7 @@ func (p *Page) loadNow(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the quorum", &n.Quorum, accept(codes.FailedPrecondition, &alone, v.api.DescribeQuorum), &adminpb.DescribeQuorumRequest{})
 	v.calls.Wait()
 	n.IsAlone = alone != ""
-	if n.Status != nil { // it has the node's health too
+	if n.Status != nil { // the status already includes the node's health
 		v.Health = ""
 	}
 
@@ -91,7 +91,7 @@ func (*nowView) States() []string {
 // Owners returns the values of the filter by owner.
 func (*nowView) Owners() []string { return []string{"kcoord", "broker"} }
 
-// oneOf returns the choice that a visitor means, or "".
+// oneOf returns the choice that equals value, ignoring case, or "" if there is none.
 func oneOf(choices []string, value string) string {
 	if i := slices.IndexFunc(choices, func(c string) bool { return strings.EqualFold(c, value) }); i >= 0 {
 		return choices[i]

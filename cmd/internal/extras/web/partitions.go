@@ -46,10 +46,10 @@ type offsetTables struct {
 	Total        lagSum
 	Topics       paged[*topic]
 	Shown        []*topic // the topics with rows
-	Pager        pager    // of the rows
-	Sort         string   // of the rows: name, lag or seconds
-	HasMetadata  bool     // a row on this page has some
-	IsReadDenied bool     // markers count as lag
+	Pager        pager    // divides the partition rows into pages
+	Sort         string   // the order of the rows: name, lag or seconds
+	HasMetadata  bool     // an offset on this page was committed with metadata
+	IsReadDenied bool     // kcoord may not read some topics, so their markers and aborted records count as lag
 }
 
 func (g *groupView) offsetTables() *offsetTables {
@@ -110,7 +110,7 @@ func (g *groupView) partitionOrder(rows int) string {
 	switch chosen := g.Param("sort"); {
 	case chosen == "name", chosen == "lag", chosen == "seconds":
 		return chosen
-	case rows > rowsPerPage: // the first page gets the partitions that matter
+	case rows > rowsPerPage: // put the partitions with the most lag on the first page
 		return "lag"
 	}
 	return "name"

@@ -40,7 +40,7 @@ type plans struct {
 
 type planKey struct {
 	to    string
-	epoch int64 // of the finalized version
+	epoch int64 // the epoch of the finalized version
 }
 
 // planState holds a plan, its progress or its error. The zero value means that the plan waits until another plan has finished.
@@ -51,7 +51,7 @@ type planState struct {
 	Error    string
 
 	took    time.Duration // set when the plan ends
-	earlier *planState    // the plan that this one replaces while it runs; may be nil
+	earlier *planState    // the previous plan, kept while this one is being computed; may be nil
 }
 
 func (s *planState) isRunning() bool { return s.Result == nil && s.Error == "" }

@@ -26,15 +26,15 @@ const (
 // fenced. It covers either all transactional ids or a single one.
 type transactionsView struct {
 	*view
-	One           *adminpb.DescribedTransaction // the chosen id, or nil
+	One           *adminpb.DescribedTransaction // the transactional id that the visitor has chosen, or nil
 	Unknown       string                        // why the chosen id was not found
-	Total         int32                         // of open transactions
+	Total         int32                         // the number of open transactions
 	BrokerUnknown string                        // why transactions of the broker may be missing
 	Open          paged[*transaction]
 	Events        paged[*adminpb.TransactionEvent] // the latest first
 	HistoryOff    bool
 
-	MemberChecks *adminpb.ListMemberChecksResponse // nil for one id, and in a watch
+	MemberChecks *adminpb.ListMemberChecksResponse // nil if the view shows a single id, and in watch-only mode
 	Checks       paged[*adminpb.MemberCheck]       // the groups with refusals first
 }
 
@@ -43,7 +43,7 @@ type transaction struct {
 	*adminpb.DescribedTransaction
 	Used         int64    // the percentage of its timeout that has passed
 	Waiting      []string // groups that it blocks, if they read with read_committed
-	HasUnchecked bool     // it may block other groups too
+	HasUnchecked bool     // some groups were not checked, so Waiting may be incomplete
 }
 
 func loadTransactions(ctx context.Context, v *view) any {
@@ -53,7 +53,7 @@ func loadTransactions(ctx context.Context, v *view) any {
 		open   []*adminpb.DescribedTransaction
 		events []*adminpb.TransactionEvent
 	)
-	if id := v.typed("q"); id != "" { // links use the parameter id, which keeps its spaces
+	if id := v.typed("q"); id != "" { // q is the trimmed search text; links use id, which keeps its spaces
 		v.query.Set("id", id)
 	}
 	if id := v.Param("id"); id != "" {
@@ -94,7 +94,7 @@ func (t *transactionsView) loadOne(ctx context.Context, id string) (open []*admi
 	t.calls.Wait()
 	t.One, t.HistoryOff, events = resp.GetTransaction(), resp.GetHistoryOff(), resp.GetEvents()
 	slices.Reverse(events)
-	if t.Unknown != "" || t.One.GetAtBroker() { // of the broker's ids, kcoord can only describe those with an open transaction
+	if t.Unknown != "" || t.One.GetAtBroker() { // kcoord can describe an id at the broker only while it has an open transaction
 		var listed *adminpb.ListOpenTransactionsResponse
 		fetch(ctx, t.view, "open transactions", &listed, t.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxTransactions, Broker: true})
 		t.calls.Wait()

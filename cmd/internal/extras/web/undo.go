@@ -24,7 +24,7 @@ type undo struct {
 // loadUndo asks for the plan of the command that reverses a change.
 func (g *groupView) loadUndo(ctx context.Context, change event) *undo {
 	u := &undo{event: change, RestoresGroup: g.IsGone() && change.EndsGroup()}
-	if change.origin() == history.Undone { // the command would repeat the mistake
+	if change.origin() == history.Undone { // undoing an undo would repeat the original mistake
 		return u
 	}
 	req := &adminpb.PlanRestoreRequest{Group: g.ID, Broker: true, AllowMembers: true, Target: &adminpb.PlanRestoreRequest_Undo{Undo: true}}
@@ -36,7 +36,7 @@ func (g *groupView) loadUndo(ctx context.Context, change event) *undo {
 		planned := *u
 		resp, err := g.api.PlanRestore(ctx, req)
 		switch s := status.Convert(err); {
-		case len(resp.GetPlan().GetChanges()) > 0, slices.ContainsFunc(s.Details(), isCandidates): // the command lists the candidates
+		case len(resp.GetPlan().GetChanges()) > 0, slices.ContainsFunc(s.Details(), isCandidates): // with several candidates, the command lists them
 			planned.Command = command
 		case err == nil:
 			planned.Refusal = "nothing is left to undo"

@@ -18,16 +18,16 @@ import (
 type versionsView struct {
 	*view
 	Versions *adminpb.DescribeVersionsResponse
-	Releases []release // older ones, the newest first
-	To       string    // as the visitor wrote it
-	Invalid  string    // why To is no version
+	Releases []release // the older releases, the newest first
+	To       string    // the target of the downgrade, as the visitor wrote it
+	Invalid  string    // why To is not a valid version
 	Plan     *planState
 }
 
 // release is a release of Kafka to which kcoord can downgrade.
 type release struct {
 	Name       string
-	NeedsForce bool // whatever the records are
+	NeedsForce bool // the downgrade is incompatible, so it needs --force even if it loses no data
 }
 
 // RollbackCommand returns the command for a report about the brokers. It does not use the admin API.
@@ -45,12 +45,12 @@ func (p *Page) loadVersions(ctx context.Context, v *view) any {
 	fetch(ctx, v, "the version", &s.Versions, v.api.DescribeVersions, &adminpb.DescribeVersionsRequest{})
 	v.calls.Wait()
 	current, err := metadataversion.Parse(s.Versions.GetMetadataVersion())
-	if err != nil || v.Node.GetWatchesOnly() { // a watch has no records of groups to downgrade
+	if err != nil || v.Node.GetWatchesOnly() { // in watch-only mode, kcoord has no records of groups to downgrade
 		return s
 	}
 	for version := range metadataversion.All() {
 		if version < current && version.Release() != current.Release() {
-			target, _ := metadataversion.ParseTarget(version.Release()) // as kcoord downgrade reads it
+			target, _ := metadataversion.ParseTarget(version.Release()) // parse the release as kcoord downgrade does
 			s.Releases = append(s.Releases, release{version.Release(), len(metadataversion.IncompatibleBetween(current, target.Version)) > 0})
 		}
 	}

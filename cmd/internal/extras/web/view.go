@@ -37,10 +37,10 @@ type view struct {
 
 	api        api
 	query      url.Values
-	isUpdate   bool   // the script has sent the request
-	canWait    bool   // it is an update, or the visitor has chosen to wait
-	adminFlags string // the end of a command for this kcoord, with a space in front
-	status     int    // of the HTTP response
+	isUpdate   bool   // the page's JavaScript has sent the request
+	canWait    bool   // the request is an update, or the visitor has chosen to wait
+	adminFlags string // the flags that connect a command to this kcoord, with a leading space
+	status     int    // the HTTP status code of the response
 
 	calls    sync.WaitGroup // see fetch
 	mu       sync.Mutex
@@ -84,7 +84,7 @@ func fetch[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp
 			return err
 		})
 		switch {
-		case !v.canWait && time.Since(v.Now) >= patience: // an answer may blame the broker for the deadline
+		case !v.canWait && time.Since(v.Now) >= patience: // ignore a late answer, which may blame the broker for this timeout
 			v.mu.Lock()
 			defer v.mu.Unlock()
 			v.deferred = append(v.deferred, part)
@@ -205,8 +205,8 @@ type pager struct {
 	Previous, Next     string // links; "" if there is no such page
 }
 
-// anchors maps the page parameter of a list to the list's HTML anchor. It includes the lists that may begin far down in their
-// view.
+// anchors maps a list's pagination parameter to the list's HTML anchor. Only lists that may begin far down in their view need an
+// entry.
 var anchors = map[string]string{"page": "#groups", "topics": "#topics", "partitions": "#partitions", "members": "#members", "checks": "#refusals"}
 
 // pageNumber returns the requested page of a list. The first one is 1.

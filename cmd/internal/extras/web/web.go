@@ -123,7 +123,7 @@ func (p *Page) render(r *http.Request, name string, node *adminpb.DescribeNodeRe
 	var out bytes.Buffer
 	err = panics.Catch(func() {
 		if err := templates().ExecuteTemplate(&out, name+".html", load(ctx, v)); err != nil {
-			panic(err) // a template turns the panics of its functions into errors
+			panic(err) // panic again, because a template turns the panics of its functions into errors
 		}
 	})
 	if err != nil {

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"regexp"
 	"time"
-	_ "time/tzdata" // the container image has no files of zones
+	_ "time/tzdata" // the container image has no time zone database
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/extras/web/chart"

@@ -26,7 +26,7 @@ const None int32 = -1
 
 // View is what a node knows about its set-up.
 type View struct {
-	Instance string // of this process, or of its quorum
+	Instance string // the id of this process, or of its quorum
 	// Node and Leader are ids in the quorum. Both are None if kcoord runs alone, and Leader is None during an election.
 	Node, Leader int32
 	IsGateway    bool
@@ -63,8 +63,8 @@ const inMetadata = "metadata"
 // step is the outcome of one step of the test, such as the connection to one address, in one round.
 type step struct {
 	stepID
-	isOwn    bool // clients need it to find this node
-	isNeeded bool // clients need it now
+	isOwn    bool // clients need this step to find this node
+	isNeeded bool // clients need this step now
 	// isLearning means that a success of this step is recorded, but a failure is ignored. A sidecar that does not lead runs such
 	// steps, so that it already knows which addresses can work if it becomes the leader.
 	isLearning bool
@@ -79,8 +79,8 @@ type step struct {
 // target is an address that clients get, with the node that must respond there.
 type target struct {
 	step
-	source string // who gives the address to clients
-	node   int32  // None: any node
+	source string // who gives the address to clients, as a phrase for the text of a failure
+	node   int32  // the node that must respond, or None if any node may
 	// hasRecords means that clients also produce and fetch records at this address. So they need the address even if this node is
 	// not the leader of the quorum.
 	hasRecords bool
@@ -162,7 +162,7 @@ func (e *entrance) toOwnBroker(v View, brokers map[int32]string) []target {
 // address in Metadata, because clients differ in which one they use.
 func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.FindCoordinatorResponse) []target {
 	isElection := v.Node != None && v.Leader == None
-	lacksBrokerID := v.leads() && !v.IsGateway && v.Broker == None // toOwnBroker reports that
+	lacksBrokerID := v.leads() && !v.IsGateway && v.Broker == None // toOwnBroker already reports the missing broker id
 	if isElection || lacksBrokerID {
 		return nil
 	}
@@ -244,7 +244,7 @@ func (t *target) check(v View, a *answer) {
 	host, _, _ := net.SplitHostPort(t.address)
 	isOtherNode := t.node != None && a.HasNode && a.Node != t.node
 	isOlderNode := t.isOwn && v.Node != None && !a.HasNode
-	// In a container, a loopback address that clients use for another node leads back to this one.
+	// In a container, a loopback address leads back to this node, even if clients outside the container reach another node there.
 	mayBeOutside := isOtherNode && a.Node == v.Node && (host == "localhost" || net.ParseIP(host).IsLoopback())
 	t.isNeeded = t.isNeeded || t.hasRecords && a.Instance != v.Instance
 	switch {
@@ -264,7 +264,7 @@ func (t *target) check(v View, a *answer) {
 		t.fail("%swhich leads to another node", at)
 	case a.certificate != nil && time.Now().After(a.certificate.NotAfter):
 		t.fail("%swhose certificate has expired", at)
-	case a.certificate != nil && a.certificate.VerifyHostname(host) != nil: // some clients do not check the name
+	case a.certificate != nil && a.certificate.VerifyHostname(host) != nil: // not a wrong answer, because some clients do not check the name
 		t.failure = at + "whose certificate does not name that host"
 	case a.LacksLeader && v.Leader != None:
 		t.failure, t.awaitsElection = at+"whose node reaches no leader", true

@@ -49,7 +49,7 @@ type Fault struct {
 // Result is the result of a round.
 type Result struct {
 	Faults      []Fault
-	NotVerified []string // without their last periods
+	NotVerified []string // one sentence for each unverified step, without its final period
 	Own         Verdict
 	// Unknown describes a step that worked earlier and fails now, if the node cannot tell how long it has been failing. It is
 	// empty if there is no such step.
@@ -122,9 +122,9 @@ func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View
 		if !hasChanged && time.Now().Before(nextAt) {
 			continue
 		}
-		learns := !hasChanged && w.latest.Load() != nil && !time.Now().Before(learnAt) // it must not delay an urgent result
+		learns := !hasChanged && w.latest.Load() != nil && !time.Now().Before(learnAt) // learning steps must not delay the first result, or the result after a change
 		steps := tryAll(ctx, entrances, v, learns)
-		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // the answers may be from both sides of the change
+		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // discard the round: it may mix answers from before and after the change
 			continue
 		}
 		r := w.judge(steps, time.Now())
@@ -177,7 +177,7 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 			continue
 		}
 		ids, since := []stepID{s.stepID}, now
-		if s.isUnanswered { // an election changes the goals, but not the addresses
+		if s.isUnanswered { // also track the failure by address, because an election changes a step's goal
 			ids = s.ids()
 		}
 		for _, id := range ids {
@@ -192,7 +192,7 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 		r.addFailure(s, hasWorked, last, since, now)
 	}
 	w.failingSince = failingSince
-	r.Own = cmp.Or(r.Own, w.Latest().Own) // a full listener keeps the node from trying, and is no reason to hand over
+	r.Own = cmp.Or(r.Own, w.Latest().Own) // if untested, keep the verdict: a listener at its connection limit is no reason for a handover
 	return r
 }
 

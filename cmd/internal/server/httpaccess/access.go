@@ -24,9 +24,9 @@ import (
 // Access describes the port of the admin API.
 type Access struct {
 	admin.Access
-	Address netip.AddrPort // on which the admin API listens; the zero value if it is off
+	Address netip.AddrPort // the address on which the admin API listens; the zero value if it is off
 	Host    string         // the host as the operator wrote it, which is the name that a certificate has
-	Log     zerolog.Logger // gets the refusals, which anyone can cause
+	Log     zerolog.Logger // logs refused requests, which anyone can cause
 }
 
 // Certificate returns the admin API's current certificate, in DER. The field TLS must come from package ssl, whose configurations

@@ -34,10 +34,10 @@ type Queue struct {
 	mu                sync.Mutex
 	changed           sync.Cond
 	lines             [][]byte
-	size              int       // of lines, in bytes
+	size              int       // the total size of lines, in bytes
 	added, ended      uint64    // the numbers of lines that have entered and left the queue
 	writingSince      time.Time // when the current write began; zero if drain is not running
-	dropped, reported Dropped   // the log has a warning about the reported ones
+	dropped, reported Dropped   // reported is the part of dropped that the log has already warned about
 }
 
 // Dropped counts dropped lines.

@@ -43,8 +43,8 @@ func known(limit uint64, err error) int64 {
 	return int64(limit)
 }
 
-// Idle returns the default of idle.memory.max.bytes: a quarter of the lowest limit. The rest is for the list of all
-// stored entities, members, connections, pebble and garbage.
+// Idle returns the default of idle.memory.max.bytes: a quarter of the lowest limit. The remaining memory is for members,
+// connections, pebble, garbage, and the list of all stored entities.
 func (l Limits) Idle() int64 { return l.lowest() / 4 }
 
 // Bulk returns the limit for package bulk: a sixteenth of the lowest limit, and at most that package's default.
@@ -67,9 +67,9 @@ func (l Limits) lowest() int64 {
 // softLimit returns the collector's limit in a cgroup. It leaves room for the memory that Go does not count.
 func (l Limits) softLimit() int64 { return max(l.Cgroup-l.Cgroup/10-outsideHeap, l.Cgroup/2) }
 
-// percentFor returns GOGC for a live heap of this size. With Go's default of 100, garbage would double the memory that many
-// groups take. Instead, each cycle allows an amount of garbage that grows with the memory limit, but at least minPercent of the
-// live heap. So the collector's cost for each request stays bounded.
+// percentFor returns GOGC for a live heap of this size. With Go's default of 100, garbage would double the memory use, which is a
+// lot with many groups. Instead, the garbage allowed per cycle depends on the memory limit. It is at least minPercent of the live
+// heap, so that the collector's cost for each request stays bounded.
 func (l Limits) percentFor(live uint64) int {
 	const minGarbage, minPercent, step = 40 << 20, 30, 10
 	garbage := uint64(max(l.lowest()/32, minGarbage))

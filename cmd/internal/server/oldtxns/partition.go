@@ -47,7 +47,7 @@ func (p *partition) read(ctx context.Context, topic topiclog.Topic, use func(lat
 	switch {
 	case err == nil:
 		use(p.latest)
-	case ctx.Err() == nil: // the log may have been truncated
+	case ctx.Err() == nil: // start over next time, because the log may have been truncated
 		p.reader = nil
 	}
 	return err

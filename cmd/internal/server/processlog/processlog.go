@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	exitPanic   = 2  // as Go's runtime
-	exitStorage = 70 // as the default of pebblelog.Options.Fatal
+	exitPanic   = 2  // the same exit code as Go's runtime uses
+	exitStorage = 70 // the same exit code as the default pebblelog.Options.Fatal uses
 	// panicInterval is the shortest time between two log lines about panics at the same place.
 	panicInterval = time.Minute
 	// shutdownWait and crashWait limit how long an exit waits for queued log lines to be written. crashWait is shorter, because a
@@ -68,7 +68,7 @@ func (l *Log) logPanic(p panics.Panic) {
 	}
 }
 
-// StorageFailed is a pebblelog.Options.Fatal.
+// StorageFailed prints the error and ends the process. It is meant for pebblelog.Options.Fatal.
 func (l *Log) StorageFailed(err error) { l.exit(exitStorage, "kcoord: "+err.Error()) }
 
 func (l *Log) exit(status int, message string) {

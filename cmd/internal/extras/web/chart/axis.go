@@ -19,7 +19,7 @@ func (p Percent) String() string { return strconv.FormatFloat(float64(p), 'f', 2
 // Axis is a range of time, from left to right.
 type Axis struct {
 	From, To int64
-	Zone     *time.Location // of its labels; nil means UTC
+	Zone     *time.Location // the time zone of the labels; nil means UTC
 }
 
 func (a Axis) local(at int64) time.Time { return time.UnixMilli(at).In(cmp.Or(a.Zone, time.UTC)) }
@@ -100,7 +100,7 @@ type Mark struct {
 // Marks returns a mark for each event. If two labels would overlap, only the event that comes first in events keeps its label. If
 // several marks have the same position, only the first one remains.
 func (a Axis) Marks(events []Event) (marks []Mark) {
-	const percentPerCharacter = 1.3 // in the narrowest window that shows all labels
+	const percentPerCharacter = 1.3 // a character's width in the narrowest window that shows all labels
 	var labels [][2]Percent
 	taken := map[int]bool{}
 	for _, e := range events {
