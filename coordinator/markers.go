@@ -15,7 +15,7 @@ func (n *Node) reportMarkers(req txn.Request, reply func(error)) {
 	case n.comparison.TakeReport(req):
 		reply(nil)
 	case isMissing:
-		n.workers.run(workerKey{shard: int32(TxnShards)}, func() { // no shard of groups has this key
+		n.workers.run(workerKey{shard: int32(TxnShards)}, func() { // this key is not shared with the worker of any group shard
 			if err := n.comparison.NoteMissing(missing, n.topics); err != nil {
 				reply(err)
 				return
@@ -62,7 +62,7 @@ const maxMissingMarkerTime = 5 * time.Second
 
 // retryTimeOf returns how long a request may wait for the producer's earlier transactions.
 func (n *Node) retryTimeOf(r txn.AddPartitions) time.Duration {
-	if r.Broker { // its connection serves other producers too
+	if r.Broker { // do not block a broker for long: its connection serves other producers too
 		return maxRetryTime
 	}
 	for _, t := range r.Topics {

@@ -23,8 +23,8 @@ import (
 // memberChecks is the node's state for checking that transactional commits come from current group members: see package
 // membercheck.
 type memberChecks struct {
-	warnings chan membercheck.Warning // for the process's log; see rebalances
-	isLoaded []atomic.Bool            // by shard: its machine has seen the stored refusals
+	warnings chan membercheck.Warning // queued for the process's log, so that shards never wait for it; see type rebalances
+	isLoaded []atomic.Bool            // by shard: true once the groups with stored refusals were loaded
 }
 
 func newMemberChecks(shardCount int) *memberChecks {
@@ -107,8 +107,8 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 	}
 }
 
-// beginRefusal runs after a group has refused a transactional commit. It tells the group a time: from then on, the producer may
-// have read records without committing its output. If beginRefusal fails, do not report the refusal to the client, so that the
+// beginRefusal runs after a group has refused a transactional commit. It tells the group since when the producer may have been
+// reading records without committing its output. If beginRefusal fails, do not report the refusal to the client, so that the
 // client sends its offsets again.
 func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	if since.IsZero() && r.ProducerID >= 0 {
@@ -125,9 +125,9 @@ func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	return err
 }
 
-// OffsetsBeforeRefusals reads from the history which offsets a group had before its first refused commits. Pass the result to
-// membercheck.Record.WayBack, as the argument earlier. The result is nil unless the offsets in refused may be too high, because
-// an auto-commit may have advanced them.
+// OffsetsBeforeRefusals reads from the history which offsets a group had before its first refused commits. The history is needed
+// only if an auto-commit may have advanced the offsets in refused too far. In all other cases the result is nil. Pass the result
+// to membercheck.Record.WayBack, as the argument earlier.
 func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
 	if !refused.IsPreceded {
 		return nil, nil
@@ -140,7 +140,7 @@ func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *me
 	return restore.BeforeRefusals(events, began, offsets, n.topics.StoredID), nil
 }
 
-// listedTopic is a membercheck.TopicIDs.
+// listedTopic implements membercheck.TopicIDs with the catalog. While there is no catalog, every topic counts as existing.
 func (n *Node) listedTopic(name string) (id [16]byte, exists bool) {
 	catalog := n.o.Catalog()
 	t, isListed := catalog.ByName(name)

@@ -38,7 +38,7 @@ func (n *Node) checkGuarded(ctx context.Context, id string, c *ownership.Commit)
 	if err != nil || !isRefused {
 		return firstCode(done), err
 	}
-	resp, _ := wait.Reply(ctx, func(reply func(txn.Response, error)) { n.Txn(refused, reply) }) // the broker may own the id
+	resp, _ := wait.Reply(ctx, func(reply func(txn.Response, error)) { n.Txn(refused, reply) }) // ignore errors, because the broker may own the id
 	if done.Legacy == group.LegacyDenied {
 		noted, _ := resp.(txn.RefusalNoted)
 		err = n.beginRefusal(r, noted.Since, lastCommit)
@@ -88,9 +88,9 @@ func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.Topic
 	return committed, time.Now(), nil
 }
 
-// followGuarded updates the groups in a report that the broker owns, and whose commits kcoord has refused. It passes each group's
-// current offsets at the broker to the group's shard. The shard then notices if an offset has moved beyond its value from before
-// the refusal, and the next report shows that.
+// followGuarded updates some of the groups in a report: those that the broker owns and whose commits kcoord has refused. It
+// passes each group's current offsets at the broker to the group's shard. The shard then notices if an offset has moved beyond
+// its value from before the refusal, and the next report shows that.
 func (n *Node) followGuarded(report membercheck.Report) {
 	for _, g := range report.Groups {
 		if !g.Refusals.IsGuarded || !g.Refusals.Passed.IsZero() {

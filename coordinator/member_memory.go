@@ -13,7 +13,7 @@ import (
 // other, so each can exceed the limit by one request.
 type memberMemory struct {
 	used     atomic.Int64
-	refusals chan group.Refusal // for the process's log; see rebalances
+	refusals chan group.Refusal // queued for the process's log, so that shards never wait for it; see type rebalances
 }
 
 func (m *memberMemory) total() int { return int(m.used.Load()) }

@@ -63,7 +63,7 @@ func (n *Node) openMirror() (run func()) {
 		n.mirror = mirror.New(mirrorStore{n}, nil, nil, n.o.Log)
 		return func() {}
 	}
-	sender, closeSender := n.o.Cluster() // its own connections, so that moves and lookups do not queue behind it
+	sender, closeSender := n.o.Cluster() // the mirror gets its own connections, so that it does not delay moves and lookups
 	brokers := cluster.New(sender)
 	n.mirror = mirror.New(mirrorStore{n}, brokers, commitlog.New(brokers), n.o.Log)
 	return func() {

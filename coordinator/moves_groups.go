@@ -42,8 +42,8 @@ type MoveOptions struct {
 	// Force applies only to groups. With it, kcoord takes a group from the broker even if it may then refuse the group's
 	// transactional commits. It also gives a group back even if the application may have skipped the records of a refused commit.
 	Force bool
-	// Now applies only to transactional ids. With it, a move waits only for the end of an open transaction, and a running
-	// producer gets one abortable error.
+	// Now applies only to transactional ids. With it, a move does not wait until the producer is due to get a new producer id.
+	// The move waits only for the end of an open transaction, and a running producer gets one abortable error.
 	Now bool
 }
 

@@ -54,7 +54,7 @@ type Options struct {
 	// CheckVersion returns an error if a node of the quorum does not know a target version. Package upgrade uses it.
 	CheckVersion func(metadataversion.Target) error
 
-	TxnShards int // transaction.state.log.num.partitions; must not change either; 0 stands for 50
+	TxnShards int // transaction.state.log.num.partitions; fixed once the data folder exists; 0 stands for 50
 	Txn       txn.Config
 	// ProducerIDs and Brokers give access to the cluster. Without ProducerIDs no transaction can begin. Without Brokers
 	// markers are written only to groups.
@@ -160,7 +160,7 @@ type Node struct {
 
 	owners      *owners.Owners
 	comparison  *compare.Comparison
-	wasRestored bool              // at this start or an earlier one
+	wasRestored bool              // true if a restore was found at this start or an earlier one
 	Versions    *upgrade.Versions // the finalized metadata.version
 
 	memory       *shard.Memory
@@ -299,8 +299,8 @@ func (n *Node) LimitTxns(maxTimeout, expiration time.Duration) {
 }
 
 // fire fires the due timers of shard i. It waits while a lack of disk space blocks writes, because most timers write: see package
-// room. Afterwards it waits a few more seconds. Requests that would have renewed sessions were refused meanwhile, and clients
-// need time to repeat them.
+// room. Once writes work again, it waits a few more seconds, so that sessions do not expire. kcoord has refused the requests that
+// would have renewed them, and clients need time to retry.
 func (n *Node) fire(i int) {
 	const grace = 6 * time.Second // longer than the libraries' default back-offs
 	for n.o.Space.WasBlocked(grace) {

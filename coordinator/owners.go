@@ -19,7 +19,7 @@ func (n *Node) openOwners() {
 	n.owners = owners.New(owners.Options{
 		Shards: ownedShards{n}, NoteMoves: n.Versions.NoteMoves, Connect: n.o.Cluster, Log: n.o.Log,
 		LogHasOffsets: func(ctx context.Context, group string, since time.Time) (bool, error) {
-			return n.watcher.LogHasOffsets(ctx, group, since) // the watcher starts later
+			return n.watcher.LogHasOffsets(ctx, group, since) // a closure, because n.watcher is not set yet
 		},
 	})
 	n.LeaveToBroker(n.o.BrokerGroups, n.o.BrokerTxns)
@@ -42,9 +42,10 @@ func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s shards.Shard[Req, Rec, Resp,
 
 // isOfProduce reports whether a request verifies a transactional Produce.
 //
-// This matters if kcoord does not have the transactional id, and its account may not describe that id at the brokers. kcoord
-// cannot ask on the client's connection instead: a Produce goes to the leader of its partition, which cannot say whether the
-// brokers have the id. But kcoord has not started this producer, so a broker must have, and the broker counts as the owner.
+// This matters when kcoord does not have the transactional id, and its account may not describe that id at the brokers. For a
+// Produce, kcoord cannot ask on the client's connection instead. That connection goes to the partition's leader, which cannot say
+// whether the brokers have the id. So kcoord treats the broker as the owner: kcoord did not initialize this producer, so a broker
+// must have done it.
 func isOfProduce(req any) bool {
 	switch req.(type) {
 	case txn.BeginWrite, txn.AddImplicit:
@@ -53,8 +54,8 @@ func isOfProduce(req any) bool {
 	return false
 }
 
-// preferIfHeld gives priority to a group or transactional id whose request is held. After a restore, it is then compared with the
-// broker before those that nobody uses.
+// preferIfHeld gives priority to a group or transactional id if its request is held back. After a restore, kcoord then compares
+// that group or id with the broker before the unused ones.
 func (n *Node) preferIfHeld(name entity.Name, why error) {
 	if errors.Is(why, ownership.ErrHeld) {
 		n.owners.Prefer(name)

@@ -16,7 +16,7 @@ import (
 // ProducerIDs gives out producer ids that are unique in the cluster. They come from the cluster's brokers, because
 // brokers also give ids to other producers.
 type ProducerIDs interface {
-	// Fresh returns between 1 and n new ids. If n is more than 1, that many producers are waiting.
+	// Fresh returns between 1 and n new ids. The caller asks for more than one id only if that many producers are waiting.
 	Fresh(ctx context.Context, n int) ([]txn.ProducerID, error)
 }
 
@@ -26,8 +26,8 @@ const (
 	poolFull, poolLow = 64, 16
 	// poolRetry is the minimum time between a failure and the next request, unless a producer waits.
 	poolRetry = time.Second
-	// checkRetry is the pause before the pool repeats a failed request for ids whose purpose is to check whether the cluster was
-	// rebuilt. A broker that has just started refuses the first request.
+	// checkRetry is the pause before the pool repeats a failed request for ids, while it still has to check whether the cluster
+	// was rebuilt. A broker that has just started refuses the first request.
 	checkRetry = 100 * time.Millisecond
 )
 
@@ -45,7 +45,7 @@ type idPool struct {
 	ready      []txn.ProducerID
 	waiting    []func(txn.ProducerID, error)
 	refilling  bool
-	renewed    bool      // the cluster may have been rebuilt: check whether new ids are in use, until poolFull were not
+	renewed    bool      // the cluster may have been rebuilt, so check that new ids are unused, until poolFull ids have passed
 	passed     int       // ids that have passed the check since renew
 	failed     time.Time // the latest failure
 	logged     bool      // the present failure was logged
@@ -147,7 +147,7 @@ func (p *idPool) refill(n int) (more bool) {
 		p.failed = time.Now()
 	}
 	more = err == nil && len(p.ready) < poolFull && p.ctx.Err() == nil
-	if check { // a check reads all transactional ids, so it must end even if busy producers keep the pool empty
+	if check { // stop after poolFull ids even if the pool never fills, because each check reads all transactional ids
 		p.passed += len(ids)
 		p.renewed = p.renewed || p.passed < poolFull
 	}

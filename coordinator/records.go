@@ -14,7 +14,7 @@ import (
 //
 // StoredRecords asks no broker. It returns ErrAtBroker only if the node already knows that the broker is the owner.
 func (n *Node) StoredRecords(ctx context.Context, name entity.Name, visit func(storage.Offset, storage.Record) error) error {
-	// The reply also proves that this node still leads its quorum.
+	// A successful Inspect also proves that this node still leads its quorum.
 	status, err := n.Inspect(ctx, name)
 	switch {
 	case err != nil:

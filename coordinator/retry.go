@@ -27,7 +27,7 @@ const maxLookTime = 3 * time.Second
 // retryQueue holds requests that got CONCURRENT_TRANSACTIONS. A request is retried as soon as the previous transaction might have
 // completed, or when its wait times out.
 type retryQueue struct {
-	// wakeups counts the calls of runAll, by the hash of the id. A collision only causes another attempt.
+	// wakeups counts the calls of runAll for each hash of a transactional id. A hash collision only causes an extra retry.
 	wakeups [4096]atomic.Uint32
 
 	mu     sync.Mutex

@@ -42,8 +42,8 @@ func (n *Node) ScanSomeGroups(shard int, ids []string, visit func(group.Scanned)
 	return n.scan(shard, ids, nil, visit)
 }
 
-// scan visits the given groups of a shard. It reads the stored ones from disk, and also the resident ones that were evicted
-// meanwhile.
+// scan visits the given groups of a shard. It reads the groups in resident from memory, and those in stored from disk. If a
+// resident group is evicted during the scan, it is read from disk too.
 func (n *Node) scan(shard int, resident, stored []string, visit func(group.Scanned)) error {
 	s := n.groups[shard]
 	batch := scanBatches.Get().(*group.ScanBatch)
@@ -89,7 +89,7 @@ type storedScan struct {
 
 	current      int // index in ids
 	offsets      []entity.Offset
-	at           []storage.Offset // of the record of each offset
+	at           []storage.Offset // for each element of offsets, the log offset of its record
 	hasLegacy    bool
 	isUnreadable bool
 	topicKey     []byte // the key of the last offset without its partition
@@ -122,7 +122,7 @@ func (s *storedScan) put(at storage.Offset, topic string, partition int32, offse
 	s.offsets, s.at = append(s.offsets, entity.Offset{Topic: topic, Partition: partition, Offset: offset, Committed: max(committed, 0)}), append(s.at, at)
 }
 
-// advance visits the groups before an index.
+// advance calls visit for each remaining group whose index in ids is below to.
 func (s *storedScan) advance(to int) {
 	for ; s.current < to; s.current++ {
 		g := group.Scanned{ID: s.ids[s.current], Offsets: s.offsets, IsUnreadable: s.isUnreadable}

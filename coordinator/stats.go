@@ -10,7 +10,7 @@ import (
 // Stats are the numbers behind a node's metrics.
 type Stats struct {
 	Groups    group.Census
-	Counters  group.Counters // since the node was opened; only Quarantined is the present number
+	Counters  group.Counters // totals since the node was opened, except Quarantined, which is a gauge
 	Open      int            // open shards
 	Shards    int
 	Loads     LoadTimes
@@ -41,7 +41,7 @@ func (t *LoadTimes) add(took time.Duration) {
 // groupTally adds up the counters of all machines that a shard has had. The shard's lock guards it.
 type groupTally struct {
 	earlier group.Counters // the sum for all earlier machines
-	machine *group.Machine // the latest
+	machine *group.Machine // the shard's latest machine
 	loads   LoadTimes
 }
 

@@ -61,7 +61,7 @@ func (c *clock) run(stop <-chan struct{}, fire func(shard int)) {
 		}
 		pause := time.Hour
 		if earliest != never {
-			// A millisecond is the resolution of Kafka's timers.
+			// Pause for at least a millisecond, which is the resolution of Kafka's timers.
 			pause = max(time.Duration(earliest-time.Now().UnixNano()), time.Millisecond)
 		}
 		t.Reset(pause)

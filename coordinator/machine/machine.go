@@ -96,10 +96,12 @@ type Machine[Req, Rec, Resp, Eff any] interface {
 	// Has reports whether an entity is in memory. The machine also remembers entities that do not exist, so that
 	// repeated requests for them do not read the disk.
 	Has(entity string) bool
-	// Known is called for each stored entity when the shard opens. headers are the entity's header records, and pending
-	// reports whether the entity has pending records. Known returns true if the entity must be in memory because it
-	// needs a timer (a group with members, an open transaction), or because the end of a transaction will change it.
-	// The shard loads such entities soon, and before any request about the whole shard.
+	// Known is called for each stored entity when the shard opens. headers are the entity's records of the class storage.Header.
+	// pending is true if the entity has records of an open transaction.
+	//
+	// Known returns true if the entity must be in memory. There are two reasons: the entity needs a timer (a group with members,
+	// an open transaction), or the end of a transaction will change it. The shard loads such entities soon, and before any
+	// request about the whole shard.
 	Known(entity string, headers []Rec, pending bool) (load bool)
 	// Apply adds a record to the hard state. A control record changes all entities with pending records of its
 	// producer. These entities are always in memory. The caller reuses rec. The records of an entity that is being
@@ -164,8 +166,8 @@ type Shifter interface {
 	Shift(by time.Duration)
 }
 
-// Historian is a Machine that writes history records (package history). They come last in a step, and do not count
-// against its Limit.
+// Historian is a Machine that writes history records (package history). These records come last in a step, and do not count
+// against Machine.Limit.
 type Historian interface {
 	// Opened is called with the end of the log, before the first step.
 	Opened(end storage.Offset)

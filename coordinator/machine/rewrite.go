@@ -8,7 +8,7 @@ import "github.com/kcoord/kcoord/storage"
 //
 // The reply comes when all earlier decisions are durable. A Rewrite without records only waits for that.
 type Rewrite struct {
-	ID      string // of the entity
+	ID      string // the group or transactional id
 	Orphans bool   // the records belong to no entity
 	Records []Replacement
 }
@@ -24,7 +24,7 @@ type Replacement struct {
 // Rewritten counts the records that were written.
 type Rewritten struct {
 	Records int
-	Deleted int // the tombstones among them
+	Deleted int // how many of the records are tombstones
 }
 
 // Entity returns the group or transactional id whose records are replaced. The second result is false for records that belong to

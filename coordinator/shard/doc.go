@@ -5,8 +5,8 @@
 // A step is one call of Handle, Fire or Loaded. The shard applies the step's records immediately, so that the next step
 // sees them, and appends them to the log. The replies and effects of the step are gated until all records that the log
 // has at the end of the step are durable. This also holds for steps without records, because they may have seen records
-// that are not durable yet. So a reply never depends on anything that a crash could undo. Replies leave in no other
-// way.
+// that are not durable yet. So a reply never depends on anything that a crash could undo. No reply bypasses
+// this wait.
 //
 // In a quorum, another node may have become the leader, so the machine's state may be stale. A step with records needs
 // no check, because only the leader can make them durable. After a step without records, the shard checks the lease
@@ -26,8 +26,8 @@
 // The machine uses the entity only after all of its records were applied.
 //
 // When a shard opens, it loads the entities that must be in memory: groups with members or pending offsets, and open
-// transactions. Only requests about the whole shard wait for all of them. Soon after that, the load of a group also loads its busy neighbours:
-// see read_ahead.go.
+// transactions. Only requests about the whole shard wait for all of them. For a while after the shard has opened, loading
+// a group also loads its recently written neighbours in key order: see read_ahead.go.
 //
 // The log reports durable records through a callback. The callback never waits for the lock. It only stores its report.
 // Whoever holds the lock handles the report before releasing the lock. The callbacks of all shards share a goroutine,

@@ -24,7 +24,7 @@ const heapStep = 1 << 20
 type heapWatch struct {
 	read  func() heapState
 	grown atomic.Int64
-	cycle atomic.Uint64 // the latest one that room has reported
+	cycle atomic.Uint64 // the latest garbage collector cycle for which room has returned isNew
 }
 
 // room returns how many bytes of memory the idle groups and transactional ids may take. isNew is true at most once for each cycle

@@ -2,7 +2,7 @@ package shard
 
 import "time"
 
-// minJump is the smallest difference that counts as a jump. Smaller ones come from a clock that is being adjusted
+// minJump is the smallest shift of the wall clock that counts as a jump. Smaller shifts come from a clock that is being adjusted
 // gradually.
 const minJump = time.Second
 

@@ -159,7 +159,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 // load reads an entity into the machine. If the shard fails meanwhile, load returns nil, and ensureLoaded tries again.
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log, private := s.epoch, s.log, s.private
-	isStored := s.admitter == nil || s.admitter.Owns(entity) // Owns knows of no move before the load
+	isStored := s.admitter == nil || s.admitter.Owns(entity) // before the load, Owns ignores moves, and only tells whether Kafka's records exist
 	recs, samples := s.loadBuffer, s.samplesPrefix(entity)
 	s.loadBuffer = nil
 	s.pause()
@@ -237,7 +237,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity 
 			}
 			recs = recs[:0]
 			if read += batch; read%pauseAfter == 0 {
-				time.Sleep(500 * time.Microsecond) // about as long as the records took
+				time.Sleep(500 * time.Microsecond) // about as long as reading these records took
 			} else {
 				runtime.Gosched() // let requests run
 			}

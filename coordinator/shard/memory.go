@@ -96,7 +96,7 @@ func (m *Memory) update(was, now footprint) {
 	}
 }
 
-// Evicter is a shard of any kind.
+// Evicter is a shard of groups or of transactional ids, from which Memory can evict idle entities.
 type Evicter interface {
 	// Evict evicts idle entities that were last used before a time. For the remaining ones it returns the earliest and
 	// the latest time of use. The last result is false if no idle entity remains.

@@ -35,7 +35,7 @@ func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []b
 // log.
 func (p *privateNames) mayHave(log storage.OrphanReader, id string) bool {
 	return p.filter.MayHave(id, func() error {
-		prefixes := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)} // KeyPrefix would include the history
+		prefixes := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)} // KeyPrefix would also scan the history
 		return log.LoadOrphans(prefixes, func(_ storage.Offset, r storage.Record) error {
 			p.add(r.Key)
 			return nil

@@ -37,7 +37,7 @@ type pages struct {
 	entities []string // sorted
 	isRead   []bool
 	loads    int
-	until    time.Time // afterwards, none of the entities was written recently
+	until    time.Time // read-ahead ends at this time, when writes from before the start are no longer recent
 }
 
 func newPages(entities []string, now time.Time) pages {
@@ -92,7 +92,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
 		s.o.Memory.misses.Add(1)
 		s.endLoad(entity, found[i])
 		if m, isOpen := s.m.(groupMachine); isOpen {
-			m.KeepLoaded(entity, r.since) // pages are read only while this time is before the shard's start
+			m.KeepLoaded(entity, r.since) // r.since is before the shard's start, and so before any real use
 		}
 	}
 }
@@ -111,7 +111,7 @@ type pageReader[Rec any] struct {
 // read decodes only the records that it returns.
 func (r *pageReader[Rec]) read() ([][]located[Rec], error) {
 	stored, isRecent := make([][]storage.Located, len(r.page)), make([]bool, len(r.page))
-	var copies []byte // if it grows, earlier records keep the old memory
+	var copies []byte // holds all keys and values; after it is reallocated, earlier records still point to the old array
 	err := r.log.ScanEntities(r.page, func(i int, at storage.Offset, rec storage.Record) bool {
 		key, value := len(copies), len(copies)+len(rec.Key)
 		copies = append(append(copies, rec.Key...), rec.Value...)
@@ -139,7 +139,7 @@ func (r *pageReader[Rec]) read() ([][]located[Rec], error) {
 // that entity's element of found.
 func (r *pageReader[Rec]) addOrphans(found [][]located[Rec]) error {
 	var prefixes [][]byte
-	owners := map[string]int{} // by prefix
+	owners := map[string]int{} // maps a key prefix to its entity's index in the page
 	for i, entity := range r.page {
 		if found[i] == nil {
 			continue

@@ -63,20 +63,21 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	closed   bool
 	m        machine.Machine[Req, Rec, Resp, Eff] // nil: not open
 	log      storage.Log
-	admitter machine.Admitter[Req] // m, if it is one
-	cache    machine.Cache         // m, if it is one
-	expirer  machine.Expirer       // m, if it is one
-	replacer machine.Replacer[Rec] // m, if it is one
-	// end is the offset that the log would end at if all of the shard's appends had succeeded. After a failed append, it differs
-	// from Log.End until the log has reported the failure. This holds back the replies of all steps that saw the failed records.
+	admitter machine.Admitter[Req] // m, if it implements this interface
+	cache    machine.Cache         // m, if it implements this interface
+	expirer  machine.Expirer       // m, if it implements this interface
+	replacer machine.Replacer[Rec] // m, if it implements this interface
+	// end is the position at which the log would end if all of the shard's appends had succeeded. After a failed append, it
+	// differs from Log.End until the log has reported the failure. Replies wait for end, so no step that saw the failed records
+	// sends its reply.
 	end     position
 	durable position
 	now     time.Time // the time of the latest step
 
-	token    machine.Token // of the latest request
+	token    machine.Token // the token of the latest request
 	parked   map[machine.Token]func(Resp, error)
 	gated    queue[Resp, Eff]
-	released []delivery[Resp, Eff] // unlock delivers them
+	released []delivery[Resp, Eff] // replies and effects that unlock will deliver
 
 	loads    map[string]*load // by entity
 	required []string         // entities that must be in memory, and were not loaded yet since the shard opened
@@ -91,7 +92,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	footprint footprint
 	due       time.Time // the time that was last passed to Options.Timer
 	jumps     Jumps
-	// The latest error that was reported to Options.Failed, and when to repeat it.
+	// failure is the latest error that was reported to Options.Failed. The same error is not reported again before repeatAt.
 	failure  string
 	repeatAt time.Time
 
@@ -371,7 +372,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 // failed drops the machine after a failed append.
 func (s *Shard[Req, Rec, Resp, Eff]) failed(err error) {
 	if errors.Is(err, storage.ErrDeposed) {
-		s.closed = true // the next term has its own shards
+		s.closed = true // a later term opens new shards, so this one never opens again
 	} else {
 		s.o.Failed(fmt.Errorf("shard %d: append: %w", s.o.ID, err))
 	}

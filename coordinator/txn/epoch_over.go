@@ -19,7 +19,7 @@ const (
 	refusedNothing refusalStage = iota
 	refusedAdding
 	ignoredAdding  // the producer believes that its transaction has partitions that were not added
-	refusedOffsets // librdkafka then needs the error for its abort
+	refusedOffsets // a TxnOffsetCommit was refused; librdkafka needs the same error for its abort
 )
 
 // isEpochOver reports whether a producer must get its next epoch before it adds partitions.
@@ -51,8 +51,8 @@ func (e *entry) refuseEpoch(r Pass) Passage {
 	case r.Action == ActCommitOffsets && (told.stage >= ignoredAdding || e.hasDoubtfulOffsets(r.Producer)):
 		told.stage = refusedOffsets
 		return answered(unknownProducerID)
-	case told.stage == refusedNothing: // the coordinator has seen the whole transaction, so its answer is right
-	case r.Action == ActCommit && told.stage == refusedAdding: // if it succeeds, a later abort must fail
+	case told.stage == refusedNothing: // nothing was refused, so the coordinator knows the whole transaction and can answer
+	case r.Action == ActCommit && told.stage == refusedAdding: // reset the stage, so that an abort after a successful commit fails
 		told.stage = refusedNothing
 	case r.Action == ActAbort && r.Version < 2 && told.stage == refusedOffsets:
 		return Passage{ReplacesCode: true, Code: unknownProducerID}

@@ -20,7 +20,7 @@ const (
 	// An id may write burstOfWrites routine events at once, and then one for each writeInterval.
 	burstOfWrites = 16
 	writeInterval = time.Minute
-	// maxCountDelay is the longest time for which an event that keeps repeating goes without a new record of its count.
+	// maxCountDelay is the longest interval between two history records of an event that keeps repeating.
 	maxCountDelay = time.Hour
 	// saveInterval is how often a shard tries again to write the history events that it has delayed to limit their rate.
 	saveInterval = 5 * time.Second
@@ -40,7 +40,7 @@ func (m *Machine) save(e *entry, ev *Event) {
 	isDue := ev.savedCount == 0 || m.now.Sub(ev.savedAt).Abs() >= min(ev.savedAt.Sub(ev.first), maxCountDelay)
 	switch {
 	case !ev.isRoutine():
-		e.budgetFull = 0 // the fenced producer's first refusals are not delayed
+		e.budgetFull = 0 // refill the budget, so that the fenced producer's first refusals are written at once
 	case isDue && m.hasBudget(e):
 		e.budgetFull = max(e.budgetFull, m.now.UnixMilli()) + writeInterval.Milliseconds()
 	default:

@@ -50,8 +50,8 @@ func (ev *Event) LacksOther() bool {
 }
 
 // FindOther fills in ev.Other, the second client that the event involves. The argument starts has the transactional id's events
-// of the kind history.ProducerStarted. FindOther picks the start that has the other producer's producer id, and the same epoch or
-// else the closest earlier one.
+// of the kind history.ProducerStarted. FindOther considers the starts with the other producer's id. It picks the one with the
+// same epoch, or else the one with the closest earlier epoch.
 func (ev *Event) FindOther(starts []Event) {
 	wanted, closest := ev.otherProducer(), state.NoEpoch
 	for _, s := range starts {
@@ -67,7 +67,7 @@ func (ev *Event) FindOther(starts []Event) {
 // IsFence reports whether the event has fenced a producer, or has refused a request.
 func (ev *Event) IsFence() bool {
 	switch ev.Rule {
-	case RuleInit: // even of the same client id and host: two instances of an application often share both
+	case RuleInit: // counts even with the same client id and host, because two instances of an application often share both
 		return ev.Before != state.NoProducer
 	case RuleRotated:
 		return !ev.Other.is(ev.By)

@@ -14,7 +14,8 @@ import (
 // the transactional id:
 //
 //   - kcoord looks for an open record in such a partition before a transaction adds it. If there is none, the doubt ends.
-//   - It also looks in each sweep, until transaction.max.timeout.ms has passed. So consumers do not wait for an idle producer.
+//   - kcoord also looks periodically, until transaction.max.timeout.ms has passed. So a late record does not block consumers
+//     while its producer is idle.
 //   - If a record is open, or kcoord is not allowed to look, the producer's epoch ends: see epoch_over.go. kcoord sends an abort
 //     marker only after that.
 //
@@ -139,9 +140,9 @@ func (d Doubt) among(p Producer, added Topics) Topics {
 	return d.Topics.Within(added)
 }
 
-// admitDoubtful reports whether a producer may add partitions to its transaction now. It may do so only if they hold no late
-// record of an earlier transaction. If so, admitDoubtful removes the partitions from e.doubts. Otherwise it emits a Look, which
-// checks the partitions for late records.
+// admitDoubtful reports whether a producer may add partitions to its transaction now. That requires a recent check which has
+// found no late record of an earlier transaction in them. After such a check, admitDoubtful removes the partitions from e.doubts.
+// Without one, it emits a Look, which checks the partitions for late records.
 func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output) bool {
 	isAdmitted, hasChanged := true, false
 	doubts := slices.Clone(e.doubts)
@@ -154,8 +155,8 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 		case m.now.Sub(clean.at).Abs() > cleanFor || !clean.topics.Contain(wanted):
 			m.look(e, d, wanted, true, out)
 			isAdmitted = false
-		case p.Epoch < clean.epochAtBroker: // the broker refuses this zombie
-		case !d.IsOfBroker && !d.Until.IsZero() && !slices.ContainsFunc(added, isAtBroker): // the TxnOffsetCommit adds the partition
+		case p.Epoch < clean.epochAtBroker: // keep the doubt: the broker will refuse this fenced producer
+		case !d.IsOfBroker && !d.Until.IsZero() && !slices.ContainsFunc(added, isAtBroker): // keep the doubt until the TxnOffsetCommit adds the partition
 		default:
 			doubts[i].Topics, hasChanged = d.Topics.Without(wanted), true
 		}
@@ -200,7 +201,7 @@ func (m *Machine) look(e *entry, d Doubt, topics Topics, isAwaited bool, out *ou
 	}
 }
 
-// withoutPendingMarkers leaves out the partitions in which kcoord still has to end a transaction of a producer id.
+// withoutPendingMarkers returns topics without the partitions in which kcoord still has to end a transaction of the producer id.
 func (m *Machine) withoutPendingMarkers(e *entry, id ProducerID, topics Topics) Topics {
 	if m.awaitsMarker != nil {
 		var unmarked Topics
@@ -219,7 +220,7 @@ func (m *Machine) withoutPendingMarkers(e *entry, id ProducerID, topics Topics) 
 
 func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 	i := slices.IndexFunc(e.doubts, func(d Doubt) bool { return d.Producer == r.Producer })
-	if e.looks == nil || !e.looks.running[r.Producer] { // an earlier machine has started the look
+	if e.looks == nil || !e.looks.running[r.Producer] { // ignore the result of a Look that an earlier machine has started
 		return Result{none}
 	}
 	delete(e.looks.running, r.Producer)
@@ -235,7 +236,7 @@ func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 	switch {
 	case len(d.Topics.Within(r.Open)) > 0 && !d.IsEpochOver:
 		d.IsEpochOver = true
-		m.look(e, *d, r.Topics.Within(d.Topics), r.IsAwaited, out) // the effect waits until the record is durable
+		m.look(e, *d, r.Topics.Within(d.Topics), r.IsAwaited, out) // this Look runs only after the end of the epoch is durable
 		if e.Stored {
 			m.note(e, Event{Rule: RuleLateRecord, Before: d.Producer, After: d.Producer})
 		}

@@ -31,7 +31,7 @@ const (
 
 // Options are the parts of the node that a Looker uses.
 type Options struct {
-	Brokers marker.Brokers // nil: no partition has records
+	Brokers marker.Brokers // if nil, all partitions count as free of late records
 	Epoch   func() int32   // the current coordinator epoch
 	// AtBroker asks the broker's transaction coordinator about a producer id. It returns the producer's current epoch, and the
 	// partitions in which that coordinator has not yet ended the producer's transaction.
@@ -95,7 +95,7 @@ func (l *Looker) sweep() {
 
 // Wait blocks until the Looker is no longer working on any txn.Look. Call it after the context passed to New has ended.
 func (l *Looker) Wait() {
-	l.mu.Lock() // no Start follows
+	l.mu.Lock() // wait for a running Start; later calls of Start do nothing
 	done := &l.done
 	l.mu.Unlock()
 	done.Wait()
@@ -108,9 +108,9 @@ func (l *Looker) IsLooking(id string) bool {
 	return l.running[id] > 0
 }
 
-// run searches for late records. For the producers that the broker coordinates, it first asks the broker which partitions are in
-// their current transaction. Then it asks the partitions for open records. No transaction can add these partitions between the
-// two steps, because they are marked as possibly holding late records.
+// run searches for late records in two steps. First, for each producer that the broker coordinates, it asks the broker which
+// partitions are in the producer's current transaction. Then it asks the partitions for open records. No transaction can add the
+// searched partitions between the two steps, because they are marked as possibly holding late records.
 func (l *Looker) run(batch []txn.Look) {
 	results, asked := make([]txn.Looked, len(batch)), make([]txn.Topics, len(batch))
 	var asking errgroup.Group
@@ -180,7 +180,7 @@ func (l *Looker) report(result txn.Looked) {
 	}
 }
 
-// judge sorts the asked partitions into the result's lists Clean, Open and Past, based on the survey of their producers. If the
+// judge uses the survey of producers to sort the partitions in asked into three lists of the result: Clean, Open and Past. If the
 // producer's epoch has ended, judge also aborts the producer's open records in these partitions.
 func (l *Looker) judge(result txn.Looked, asked txn.Topics, survey marker.Survey) txn.Looked {
 	look := result.Look

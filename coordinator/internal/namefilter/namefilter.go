@@ -33,7 +33,7 @@ func (f *Filter) Add(id []byte) {
 // records to the filter. MayHave calls it at most once in the filter's life.
 func (f *Filter) MayHave(id string, scan func() error) bool {
 	if f.questions.Add(1) == ScanAfter {
-		f.isComplete.Store(scan() == nil) // otherwise each name is read, and reports its own error
+		f.isComplete.Store(scan() == nil) // after a failed scan, the caller reads each id from disk and sees any error there
 	}
 	word, bit := f.bitOf([]byte(id))
 	return !f.isComplete.Load() || word.Load()&bit != 0

@@ -36,11 +36,11 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 			return diskspace.Scarce
 		}
 		return diskspace.Full
-	case group.TxnCommit: // its transaction is ongoing
+	case group.TxnCommit: // an offset commit always belongs to an open transaction
 		return diskspace.Scarce
 	case group.SetOffsets:
 		origin := history.OriginOf(history.Reset, r.By != history.Actor{}, r.Detail)
-		if origin != history.NewerAtBroker { // a restored group could not even be read or deleted without it
+		if origin != history.NewerAtBroker { // NewerAtBroker is exempt: a restored group cannot be read or deleted before that write
 			return diskspace.Full
 		}
 		return diskspace.Blocked
@@ -101,8 +101,8 @@ func checkBelow(disk *diskspace.Disk, limit diskspace.Level) error {
 	return nil
 }
 
-// Checkpoints wraps save, which takes the checkpoint for a downgrade, so that it fails if the disk is full. The hard links of a
-// checkpoint would keep deletions from freeing space. Both arguments may be nil.
+// Checkpoints returns a version of save that fails if the disk is full. The function save takes the checkpoint for a downgrade. A
+// checkpoint's hard links would keep deletions from freeing space. Both arguments may be nil.
 func Checkpoints(disk *diskspace.Disk, save func(dir string) (int64, error)) func(string) (int64, error) {
 	if save == nil {
 		return nil

@@ -29,7 +29,7 @@ type Topic struct {
 	ID   [16]byte
 }
 
-// LabelPrefix begins the labels of the records.
+// LabelPrefix begins the label of each private record that holds set-aside offsets.
 const LabelPrefix = "setaside."
 
 // Label returns the label of the topic's private record.
@@ -79,10 +79,10 @@ func Decode(value []byte) Record {
 // Remove deletes a group's offsets of deleted topics, and keeps a hidden copy in case a topic returns. The response is a Result.
 type Remove struct {
 	Group string
-	// Topics contains the deleted topics by name. If there is a new topic with the same name, the value is the id of
-	// the new topic, whose offsets stay.
+	// Topics maps the name of each deleted topic to the id of a new topic with the same name, or to zero if there is none. The
+	// new topic's offsets stay.
 	Topics map[string][16]byte
-	// Until may contain a time for a topic. Offsets without a topic id stay if they were committed after this time.
+	// Until maps some topic names to a cutoff time. Offsets without a topic id stay if they were committed after the cutoff.
 	Until map[string]time.Time
 	// OldIDs maps each topic that seems deleted to the id that it had. A topic without an id could not be recognized if it
 	// returned. So its offsets are not set aside, and remain only in the history.

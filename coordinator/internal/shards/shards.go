@@ -20,7 +20,7 @@ import (
 // FirstTxn is the id of the first shard of transactional ids. The shards of groups begin at 0.
 const FirstTxn storage.ShardID = 0x4000
 
-// The types for groups and for transactional ids.
+// These aliases instantiate the generic types for groups and for transactional ids.
 type (
 	Groups       = Set[group.Request, state.Record, group.Response, group.Effect]
 	Group        = Shard[group.Request, state.Record, group.Response, group.Effect]
@@ -89,8 +89,8 @@ func (s Set[Req, Rec, Resp, Eff]) AskAll(req Req) ([]Resp, error) {
 	return wait.Reply(context.Background(), func(reply func([]Resp, error)) { s.DoAll(req, reply) })
 }
 
-// AdjustAll calls Adjust on all shards concurrently. If the calls ran one after the other, each would wait for the shard that is
-// being opened, and together they would wait for the whole start.
+// AdjustAll calls Adjust on all shards concurrently. Adjust waits while its shard is being opened. At startup the shards open one
+// after the other, so sequential calls could wait until all of them are open.
 func (s Set[Req, Rec, Resp, Eff]) AdjustAll(change func(partition int, m machine.Machine[Req, Rec, Resp, Eff])) {
 	var adjusting sync.WaitGroup
 	for i, one := range s {

@@ -7,13 +7,13 @@ import "time"
 type Sweep[T any] struct {
 	Heap[T]
 	Interval time.Duration // 0: no timer fires
-	// CatchUp makes timers that are a whole interval overdue fire as soon as the Sweep begins. Without it, they wait for the end
-	// of the first interval. They would then never fire if the Sweep kept being replaced before that, for example because of
-	// frequent elections.
+	// CatchUp makes timers that are a whole interval overdue fire as soon as the Sweep begins. Without CatchUp, such timers wait
+	// for the end of the first interval. They would never fire if each Sweep were replaced within its first interval, for example
+	// because of frequent elections.
 	CatchUp bool
 	start   time.Time // start of the first interval
 
-	delegated   int       // calls of Delegate without their call of Done
+	delegated   int       // number of calls of Delegate that still wait for their Done
 	pausedUntil time.Time // only valid while delegated is maxDelegated
 }
 
@@ -61,7 +61,7 @@ func (s *Sweep[T]) Postpone(t *Timer[T], now time.Time) { s.Set(t, now.Add(1)) }
 // work is unfinished.
 func (s *Sweep[T]) Delegate(t *Timer[T], now time.Time) {
 	s.Postpone(t, now)
-	s.delegated, s.pausedUntil = s.delegated%maxDelegated+1, now.Add(maxPause) // the count starts again after a whole pause
+	s.delegated, s.pausedUntil = s.delegated%maxDelegated+1, now.Add(maxPause) // once a pause has timed out, the count restarts at 1
 }
 
 // Done reports that the work of a delegated timer is finished.

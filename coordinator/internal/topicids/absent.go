@@ -34,8 +34,8 @@ func (c *Checker) isInDoubt(name string) bool {
 	return isRecent && c.o.Topics.ID(name) == [16]byte{} && !c.o.Topics.SawDeletion(absent.id)
 }
 
-// expect tells Options.Topics that a stored topic should exist. If the topic was deleted while no coordinator ran, that starts
-// the check which proves and reports the deletion.
+// expect tells Options.Topics that a stored topic should exist. If the topic was deleted while no coordinator ran, this call
+// makes Options.Topics confirm and report the deletion.
 func (c *Checker) expect(name string) {
 	if t, isStored := c.stored.get(name); isStored && !t.isRemoved && t.cluster == c.o.Topics.ClusterID() {
 		c.o.Topics.Expect(name, t.id)

@@ -200,7 +200,7 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 		if !c.stored.see(cluster, name, id) {
 			replaced[name] = id
 		} else if stored, _ := c.stored.get(name); lacksIDs && stored.until < c.opened.UnixMilli() {
-			c.stored.extend(name, began) // covers the offsets that an earlier release has accepted
+			c.stored.extend(name, began) // offsets that an earlier release has accepted also belong to the stored id
 		}
 	}
 	for _, name := range c.stored.namesExcept(ids) {
@@ -319,8 +319,9 @@ func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) b
 	return c.stored.see(c.o.Topics.ClusterID(), name, id) && !c.stored.isSetAside(name, id)
 }
 
-// findTopicID returns the current id of a topic. It asks the brokers only if offsets may be stored under the name, because a new
-// topic may have just taken that name. The first lookup of a request sets the deadline for all of its lookups.
+// findTopicID returns the current id of a topic. If offsets may be stored under the name, it asks the brokers, because a new
+// topic may have just taken that name. Otherwise it returns the cached id. The first lookup of a request sets the deadline for
+// all of its lookups.
 func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error) {
 	if _, isStored := c.stored.get(name); !isStored && !c.stored.hasMarks(name) {
 		return c.o.Topics.ID(name), nil

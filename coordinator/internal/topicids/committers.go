@@ -11,7 +11,8 @@ import (
 // for the topic's id, that commit counts for the old topic, and is deleted with it. Asking for each commit would double its
 // latency. So kcoord asks only at a connection's first commit for each group and topic.
 
-// committersPerGeneration limits the memory to about 5 MB. Forgetting a committer only costs one more request to the brokers.
+// committersPerGeneration is the maximum size of each of the two sets in committers. It limits their memory to about 5 MB.
+// Forgetting a committer only costs one more request to the brokers.
 const committersPerGeneration = 100_000
 
 // A committer is a connection that commits a group's offsets of one topic.

@@ -59,7 +59,7 @@ type topicLog struct {
 
 	mu        sync.RWMutex
 	log       storage.Log
-	end       storage.Offset // after the appended records; log.End goes back when a write fails
+	end       storage.Offset // the offset after the last appended record; unlike log.End, it stays after a failed write
 	durable   *wait.Durable[storage.Offset]
 	byName    map[string]storedTopic
 	marks     map[string][][16]byte     // the marked ids of each name
@@ -216,7 +216,7 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	defer l.mu.Unlock()
 	next := map[string]storedTopic{}
 	for name, id := range ids {
-		l.endAbsence(name, l.byName[name].id) // an earlier topic of the name may have one
+		l.endAbsence(name, l.byName[name].id) // delete the absence record of an earlier topic with this name
 		var value []byte
 		if id != ([16]byte{}) {
 			next[name] = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster, isCurrent: true}

@@ -15,7 +15,7 @@ import (
 // markKeyPrefix is followed by setaside.Topic.Label.
 const markKeyPrefix = "kcoord."
 
-// markValue only tells a mark from a tombstone.
+// markValue is the value of every mark. It only distinguishes a mark from a tombstone.
 var markValue = []byte{1}
 
 func (l *topicLog) isSetAside(name string, id [16]byte) bool {
@@ -62,8 +62,8 @@ func (l *topicLog) markSetAside(ids map[string][16]byte) error {
 func (l *topicLog) unmarkSetAside(topics []setaside.Topic) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The tombstones may be durable even after an error. So delete the marks from memory in either case. The next removal of
-	// offsets writes them again.
+	// Delete the marks from memory even if the write fails, because their tombstones may be durable anyway. The next removal of
+	// offsets writes the marks again.
 	for _, t := range topics {
 		if l.absent[t.Name].id == t.ID {
 			l.endAbsence(t.Name, [16]byte{})

@@ -43,7 +43,7 @@ func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]tim
 	for name, id := range topics {
 		stored, isStored := c.stored.get(name)
 		if isStored && stored.id == id {
-			continue // the offsets belong to the new topic, which an earlier leader has seen first
+			continue // an earlier leader has already stored the new id, so the offsets belong to the new topic
 		}
 		req.Topics[name] = id
 		if isStored {
@@ -68,7 +68,7 @@ func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]tim
 	if c.o.Topics == nil {
 		return offsets, nil
 	}
-	if hasPending { // absent topics keep their stored ids, so that new topics of these names do not get the remaining offsets
+	if hasPending { // keep the ids of absent topics, or a new topic with the same name would inherit the remaining offsets
 		for name, newID := range req.Topics {
 			if newID == [16]byte{} {
 				c.stored.noteRemoved(name)
@@ -86,7 +86,7 @@ func (c *Checker) removeInShard(s shards.Group, req setaside.Remove) (done setas
 	}
 	absent := maps.Clone(req.OldIDs)
 	maps.DeleteFunc(absent, func(name string, id [16]byte) bool {
-		isDecided := c.stored.isSetAside(name, id) // maybe by an earlier leader, which has seen the deletion
+		isDecided := c.stored.isSetAside(name, id) // an earlier leader may have set the offsets aside, and seen the deletion
 		return isDecided || req.Topics[name] != [16]byte{} || c.o.Topics.SawDeletion(id)
 	})
 	if err := c.stored.noteAbsences(absent); err != nil {

@@ -21,7 +21,7 @@ import (
 // behind the request, and a session may be as short as 6 s.
 const brokerWait = 2500 * time.Millisecond
 
-// From these versions on, the client names the topic id of a commit itself.
+// These are the first versions of OffsetCommit and TxnOffsetCommit in which the client sends topic ids.
 const firstCommitByID, firstTxnCommitByID = 10, 6
 
 // Verify is like Await, but also notices a topic that was recreated since the latest metadata refresh. If the request identifies
@@ -68,7 +68,7 @@ func (c *Checker) verifyNames(req group.Request, names []string) error {
 		return err
 	}
 	isByName := isFetch && fetch.Topics != nil
-	hasChanged := !slices.Equal(verified, c.currentIDs(names)) // a broker that lags may have answered during the wait
+	hasChanged := !slices.Equal(verified, c.currentIDs(names)) // a lagging broker may have reported other ids during the wait
 	if hasChanged || isByName && slices.ContainsFunc(names, c.isInDoubt) {
 		return errInDoubt
 	}
@@ -84,13 +84,14 @@ func (c *Checker) currentIDs(names []string) [][16]byte {
 }
 
 // listsDespite reports whether kcoord serves a request for all offsets of a group, although it could not verify the group's
-// topics. It always serves its own requests, because operators need them during an outage. It serves other tools only if kcoord's
-// account may not describe one of the topics, because those tools would otherwise wait forever.
+// topics. kcoord always serves its own requests, because operators need them during an outage. It serves other tools only if its
+// account lacks the right to describe one of the topics. That error does not go away, so the tools would otherwise wait forever.
 func listsDespite(r group.Fetch, err error) bool {
 	return r.Topics == nil && (r.Memory == nil || errors.Is(err, kerr.TopicAuthorizationFailed))
 }
 
-// splitConnection returns the number of a commit's connection, or 0. It turns a CommitBy into a Commit.
+// splitConnection returns a request and the number of the connection that sent it. The number is 0 unless the request is a
+// CommitBy or a TxnCommit. A CommitBy is returned as its plain Commit.
 func splitConnection(req group.Request) (_ group.Request, connection uint64) {
 	switch r := req.(type) {
 	case *group.CommitBy:

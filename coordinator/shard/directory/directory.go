@@ -32,10 +32,10 @@ type Entity interface {
 
 // Entry is the directory's part of an entity. Machines may only change Stored.
 type Entry struct {
-	Stored   bool // it has records in the log
+	Stored   bool // true if the entity has records in the log
 	InMemory bool
 
-	usage *usage // nil while nothing of it is in memory
+	usage *usage // nil while no part of the entity is in memory
 }
 
 // Base is part of Entity.
@@ -147,9 +147,9 @@ func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
 	}
 }
 
-// Expected keeps an entity that was just loaded in memory, because a request for it is likely. It treats the entity as used, but
-// earlier than the argument before and earlier than all other stored entities. So this entity is evicted ahead of any that a
-// request has really used.
+// Expected keeps a newly loaded entity in memory, because a request for it is likely. It marks the entity as used, with a time of
+// use just before both the argument before and the oldest use of any other stored entity. So the entity is evicted ahead of those
+// that a request has really used.
 func (d *Directory[E]) Expected(e E, before time.Time) {
 	u := usageOf(e)
 	if u.list != &d.unused || !e.Base().Stored {

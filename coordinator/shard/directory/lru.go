@@ -21,7 +21,7 @@ type usage struct {
 // lru is a list of idle entities, the least recently used first.
 type lru struct {
 	first, last *usage
-	size        int // of all entities, in bytes
+	size        int // total size of the list's entities, in bytes
 }
 
 // push appends u.

@@ -20,7 +20,7 @@ type Driver[M Dumper[Req, Rec, Resp, Eff], Req, Rec, Resp, Eff any] struct {
 	Now       time.Time
 	Log       []Rec // the index is the record's offset
 	Out       machine.Output[Rec, Resp, Eff]
-	Token     machine.Token // of the latest request
+	Token     machine.Token // the token of the latest request
 	Loads     int           // entities loaded so far
 	IdleLimit int           // Evict frees memory until idle entities take at most this number of bytes
 

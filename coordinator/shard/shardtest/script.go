@@ -12,9 +12,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// RunScripts runs the datadriven scripts in testdata. begin is called for each file. It returns the function that runs
-// one line of a script, and the transcript with its output. The folders in which rapid and the fuzzer save their
-// failures are left out.
+// RunScripts runs the datadriven scripts in testdata. It calls begin for each file. begin returns a function that runs one line
+// of the script, and the transcript that collects the output. RunScripts skips the folders in which rapid and the fuzzer save
+// their failures.
 func RunScripts(t *testing.T, begin func(t *testing.T) (run func(line string), output *Transcript)) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if isSavedFailure(path) {

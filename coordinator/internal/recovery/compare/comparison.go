@@ -41,9 +41,9 @@ type Comparison struct {
 	o        Options
 	restored []atomic.Int64  // by shard: the log's end at the latest restore
 	retiring sync.Mutex      // held by RetireProducers
-	noted    atomic.Bool     // a restore was found since the start
-	proof    string          // kept for the next attempt, because retiring an id removes the proof
-	froze    chan struct{}   // gets a signal after RetireProducers
+	noted    atomic.Bool     // true once RetireProducers has handled a restore in this run
+	proof    string          // the evidence of a restore; kept for retries, because retiring an id destroys it
+	froze    chan struct{}   // RetireProducers signals it, so that Run resolves the restored transactions
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
 
 	hasSearched atomic.Bool // all transactions in doubt are stored: see SearchDoubts
@@ -53,7 +53,7 @@ type Comparison struct {
 	unwrittenChanged chan struct{} // gets a signal if an unwritten marker may be due
 	sent             sentMarkers
 
-	known   atomic.Bool // transactions are served
+	known   atomic.Bool // true once the comparison is done, and transactions are served
 	mu      sync.Mutex
 	waiting []func(error)
 	closed  bool
@@ -127,7 +127,7 @@ func (c *Comparison) release(err error) {
 	}
 }
 
-// RetireProducers implements that method of coordinator.Node.
+// RetireProducers implements coordinator.Node.RetireProducers.
 func (c *Comparison) RetireProducers(reason string) error {
 	c.retiring.Lock()
 	defer c.retiring.Unlock()

@@ -8,14 +8,15 @@
 // To retire a producer id is to give it the highest epoch. That fences all of its producers, and the next
 // InitProducerId gets a new id. What the node retires depends on what it finds:
 //
-//   - The note that kcoord's restore and recovery commands leave retires all producer ids, because the log could give a
-//     new producer an epoch that another one has.
+//   - kcoord's restore and recovery commands leave a note that the log was restored. The node then retires all producer ids,
+//     because the log could give a new producer an epoch that another producer already has.
 //   - At a start, a producer epoch or coordinator epoch that this log cannot have used proves a restored volume
-//     snapshot. It also retires all producer ids. An election in a running quorum is never a restore.
-//   - Any other difference retires only that producer id, except a late record that package txn looks for.
+//     snapshot. The node then retires all producer ids too. An election in a running quorum is never a restore.
+//   - After any other difference, the node retires only the affected producer id. It retires none for a late record that
+//     package txn already looks for.
 //
-// After a restore, a partition may hold a later transaction than the logged one. So an open transaction is frozen until
-// its partitions have answered.
+// After a restore, a partition may hold a later transaction than the logged one. So an open transaction is frozen (it cannot
+// end) until its partitions have answered.
 //
 // # Which partition gets which marker
 //
@@ -25,11 +26,11 @@
 //
 // No timeout and no new producer ends a transaction in doubt: its producer id is retired, and the transactional id goes on with
 // another one. An operator decides. A producer has one transaction at a time, so the decision covers all its partitions in doubt.
-// It is stored before the first marker is sent. Pending offsets in kcoord's groups are discarded at once,
-// because they may belong to an earlier, aborted transaction. That repeats records, and skips none.
+// The decision is stored before the first marker is sent. Pending offsets in kcoord's groups are discarded at once,
+// because they may belong to an earlier, aborted transaction. Consumers then repeat records, but skip none.
 //
-// Only epochs count. Timestamps come from other clocks, so they decide nothing. A snapshot without a note or a proof looks
-// like a crash, and its log counts as complete.
+// Only epochs count. Timestamps come from other clocks, so they decide nothing. If a restored snapshot has no note and no
+// epoch proves the restore, it looks like a crash, and its log counts as complete.
 //
 // # Missing partitions
 //
@@ -38,8 +39,9 @@
 // then the producer cannot add these partitions again, because one marker would end both transactions. The unwritten
 // marker of a deleted topic stays until a new topic has its name, or for 30 days.
 //
-// The offsets of a commit must not reach the brokers before its other markers. If kcoord were lost in between, the operator
-// would abort the records, and their input would be skipped. So an unwritten marker delays both the mirror and the marker
-// for a group of the broker. In the second case the transaction stays in PrepareCommit. The wait ends after
-// transaction.max.timeout.ms, and there is none if a client has deleted the topic through kcoord.
+// The offsets of a committed transaction must not reach the brokers before the markers of its records. If kcoord were lost in
+// between, the operator would abort the records, and consumers would skip their input. So an unwritten marker delays two writes:
+// the mirror's copy of the offsets, and the marker that commits offsets to a group of the broker. While the second write waits,
+// the transaction stays in PrepareCommit. The wait ends after transaction.max.timeout.ms. Nothing waits if a client has deleted
+// the topic through kcoord.
 package compare

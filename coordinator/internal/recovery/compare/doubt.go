@@ -71,7 +71,7 @@ func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
 
 func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]InDoubt {
 	ids := map[txn.ProducerID]string{}
-	logged, _ := c.loggedProducers() // an unreadable shard only adds suspects
+	logged, _ := c.loggedProducers() // the producers of an unreadable shard merely become suspects too
 	for _, l := range logged {
 		ids[l.ID] = l.TransactionalID
 	}
@@ -93,9 +93,9 @@ func (c *Comparison) serves(id string) bool {
 	return err == nil && !x.Producer.Epoch.Fences()
 }
 
-// mayHaveMarker reports whether a producer's open transaction may have its marker in some partitions. The sign is a partition
-// with a later producer epoch than that of the transaction. The transaction was then decided, but the brokers do not say how. The
-// highest epoch does not count, because it only shows that the producer id was retired.
+// mayHaveMarker reports whether some partitions may already have the marker of a producer's open transaction. It returns true if
+// a partition has seen a later producer epoch than the transaction's. The transaction was then decided, but the brokers do not
+// say how. The highest possible epoch does not count, because it only shows that the producer id was retired.
 func mayHaveMarker(seen []marker.PartitionState) bool {
 	earliestOpen, latest := txn.Epoch(math.MaxInt16), state.NoEpoch
 	for _, p := range seen {
@@ -116,7 +116,7 @@ func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
 	for _, x := range confirmed {
-		topics := x.Topics.Without(c.unwritten.topicsOf(x.Producer.ID, markerDue, markerRestored, markerInDoubt)) // another caller may have been faster
+		topics := x.Topics.Without(c.unwritten.topicsOf(x.Producer.ID, markerDue, markerRestored, markerInDoubt)) // another caller may have stored some
 		if err := c.unwritten.put(x.unwrittenMarker(state.Ongoing).as(markerInDoubt, topics)); err != nil {
 			return err
 		}
@@ -171,6 +171,6 @@ func (c *Comparison) forgetEnded(survey marker.Survey) {
 		}
 		x.MayBeCommit = true
 		m := x.unwrittenMarker(state.Ongoing)
-		_ = c.unwritten.put(m.as(markerInDoubt, x.Topics.Without(ended)), m.as(markerSettled, ended)) // the next survey tries again
+		_ = c.unwritten.put(m.as(markerInDoubt, x.Topics.Without(ended)), m.as(markerSettled, ended)) // after an error, the next survey tries again
 	}
 }

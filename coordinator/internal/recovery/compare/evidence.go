@@ -94,7 +94,7 @@ func topicOf(p marker.PartitionState) txn.Topic {
 	return txn.Topic{Name: p.Topic, Partitions: []int32{p.Partition}}
 }
 
-// partitionsOf returns the partitions that know a producer, and those in which its transaction is open.
+// partitionsOf returns the partitions that have state for a producer, and those in which the producer's transaction is open.
 func partitionsOf(seen []marker.PartitionState) (known, open txn.Topics) {
 	for _, p := range seen {
 		known = append(known, topicOf(p))

@@ -15,7 +15,7 @@ import (
 
 // The pause between two lookups of missing partitions grows step by step, because most missing partitions never reappear.
 const (
-	minLookupPause  = 50 * time.Millisecond // while a producer waits
+	minLookupPause  = 50 * time.Millisecond // applies while a producer waits for a partition
 	lookupPause     = time.Second
 	lookupPauseStep = 100 * time.Millisecond
 	maxLookupPause  = 25 * time.Second
@@ -38,7 +38,7 @@ func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopic
 	x, err := c.explain(r.TransactionalID)
 	status, _ := state.StatusOf(x.Status)
 	if err != nil || x.Frozen || !status.Preparing() || !x.Updated.Equal(r.Attempt.Decided) {
-		return err // the shard ignores this report
+		return err // store nothing, because the shard will ignore this report
 	}
 	defer wait.Signal(c.unwrittenChanged)
 	m := unwrittenOf(x, markerDue, atBrokers(x.Topics.Within(state.TopicsOf(r.Topics...))))
@@ -197,8 +197,8 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 		}
 		m.Topics = state.TopicsOf(led...)
 		if x.Producer.ID == m.Producer.ID {
-			// Leave out the partitions of the producer's transaction in the transaction log, because that transaction writes its
-			// own markers. It may be a later transaction than the one that m belongs to, if a node with an older release was the
+			// Leave out the partitions of the producer's logged transaction, because that transaction writes its own markers. The
+			// logged transaction may be later than m's transaction. That can happen if a node with an older release was the
 			// leader in between.
 			m.Topics = m.Topics.Without(x.Topics)
 		}
@@ -246,7 +246,7 @@ func (c *Comparison) judgeReturned(m unwrittenMarker, survey marker.Survey) erro
 		e.unseen = m.Topics
 	}
 	if silent := m.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
-		return nil // they may have the only marker of a commit, so the next lookup asks again
+		return nil // a silent partition may hold the only marker of a commit, so ask again at the next lookup
 	}
 	m.MayHaveMarker = m.MayHaveMarker || e.mayHaveEndedPartly()
 	known, open := partitionsOf(e.seen)
@@ -301,7 +301,7 @@ func (s *sentMarkers) add(m unwrittenMarker) (name string) {
 }
 
 func (s *sentMarkers) update(name string, a txn.Attempt, change func(*sentMarker)) (exists bool) {
-	if !a.Decided.IsZero() { // the attempt of a shard
+	if !a.Decided.IsZero() { // only the markers that a shard sends have a decision time
 		return false
 	}
 	s.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// holdingOffsets returns m with the field Commit set, if the transaction log shows that m's transaction is being committed. Until
-// such a marker is written, the offsets of that transaction must not reach the brokers.
+// holdingOffsets returns m with the field Commit set, if the transaction log shows that m's transaction is being committed.
+// Commit holds back the transaction's offsets: they must not reach the brokers until the marker m is written.
 func (c *Comparison) holdingOffsets(m unwrittenMarker) (unwrittenMarker, error) {
 	if !m.isCommit() || len(m.Topics) == 0 {
 		return m, nil
@@ -48,7 +48,7 @@ func (c *Comparison) UnmarkedCommits() (commits []UnmarkedCommit) {
 	return commits
 }
 
-// MissingOutputs implements that function of marker.Options.
+// MissingOutputs implements marker.Options.MissingOutputs.
 func (c *Comparison) MissingOutputs(a txn.Attempt) (partitions []string) {
 	for _, m := range c.unwritten.of(a.Producer.ID) {
 		// The time of the decision identifies the commit. But that time changes if the producer id is retired. In that case any

@@ -177,21 +177,21 @@ func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err
 	return false, err
 }
 
-// retireRestored retires the producer id of a transaction from a restored log. Some of the transaction's partitions cannot get a
-// marker now. retireRestored stores these first, because the record of the transactional id will no longer list them.
+// retireRestored retires the producer id of a transaction from a restored log. It first stores the partitions that cannot get a
+// marker now, because the record of the transactional id will no longer list them afterwards.
 func (c *Comparison) retireRestored(e *evidence) error {
 	r := e.afterRestore()
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
 	logged := unwrittenOf(e.logged, markerInDoubt, doubtful.Within(e.logged.Topics))
 	logged.MayHaveMarker = e.mayHaveEndedPartly()
 	later := logged.as(markerInDoubt, doubtful.Without(logged.Topics).Without(c.unwritten.topicsOf(r.ProducerID, markerInDoubt)))
-	later.Status = txnstate.Ongoing.String() // the logged decision is about other partitions
+	later.Status = txnstate.Ongoing.String() // the logged commit or abort does not apply to these partitions
 	missing, err := c.holdingOffsets(unwrittenOf(e.logged, markerRestored, e.missing))
 	if err != nil {
 		return err
 	}
-	// In a missing partition, the transaction may be open with the logged epoch. So if any partition has seen a later epoch, a
-	// marker may have been written.
+	// A missing partition may hold the open transaction with the logged epoch. If another partition has seen a later epoch, that
+	// partition may already have received the transaction's marker.
 	missing.MayHaveMarker = logged.MayHaveMarker || e.some(func(p marker.PartitionState) bool {
 		return p.Epoch > e.logged.Producer.Epoch && !p.Epoch.Fences()
 	})

@@ -63,7 +63,7 @@ func unwrittenOf(x txn.Explanation, kind markerKind, topics txn.Topics) unwritte
 	}
 }
 
-// as returns the same transaction's marker with another kind, for other partitions.
+// as returns a copy of m with the given kind and partitions.
 func (m unwrittenMarker) as(kind markerKind, topics txn.Topics) unwrittenMarker {
 	m.Kind, m.Topics = kind, topics
 	return m
@@ -87,7 +87,7 @@ type unwrittenLog struct {
 	writing sync.Mutex
 
 	mu         sync.RWMutex
-	byProducer map[txn.ProducerID][]unwrittenMarker // only those that are durable; the slices never change
+	byProducer map[txn.ProducerID][]unwrittenMarker // holds only durable markers; a stored slice is never modified
 }
 
 func (l *unwrittenLog) open(closing context.Context, backend storage.Backend) error {

@@ -23,8 +23,8 @@ func (e *evidence) afterRestore() txn.Retire {
 	}
 	r.InDoubt = append(r.InDoubt, e.unseen...)
 	if e.status() == state.PrepareCommit {
-		// The groups were restored from the same backup as the transaction, so they cannot hold offsets of a later transaction.
-		// Only partitions at the brokers are skipped.
+		// Skip only partitions at the brokers. kcoord's groups can safely get the marker: they were restored from the same backup
+		// as the transaction, so they cannot hold offsets of a later transaction.
 		r.Skipped = atBrokers(e.logged.Topics).Without(state.TopicsOf(marked...))
 	}
 	return r
@@ -37,7 +37,7 @@ func (e *evidence) isDecided(p marker.PartitionState) bool {
 		return false
 	}
 	if p.Epoch < e.logged.Latest {
-		return true // its marker would have raised the epoch
+		return true // the decision's marker would have raised the partition's epoch, so no later transaction has begun
 	}
 	// In transaction version 1, the producer's next transaction has the same epoch. But that transaction begins only after a
 	// marker, so the partition must have none yet.

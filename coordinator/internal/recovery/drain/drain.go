@@ -52,7 +52,8 @@ type Options struct {
 	Log     zerolog.Logger
 }
 
-// Drainer is safe for concurrent use.
+// Drainer holds back new transactional writes, waits for those in flight, and stores the outcome for the next coordinator. It is
+// safe for concurrent use.
 type Drainer struct {
 	o       Options
 	closing context.Context
@@ -135,7 +136,7 @@ func (d *Drainer) run(waiting, holding context.Context, drained, stored chan<- s
 	close(stored)
 	<-holding.Done()
 	for d.closing.Err() == nil {
-		if d.store(nil) == nil { // also after an error, which may have left the proof
+		if d.store(nil) == nil { // delete the proof even if storing it failed, because it may be on disk anyway
 			d.isHolding.Store(false)
 			return
 		}

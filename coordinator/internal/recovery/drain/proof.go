@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// proofShard holds one record.
+// proofShard is the log that stores the proof, as its only record.
 const proofShard = upgrade.LedgerShard - 9
 
 // proofKey does not begin with one of Kafka's record types, so indexes assign the record to no group or transactional id.

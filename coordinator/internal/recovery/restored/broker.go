@@ -19,7 +19,7 @@ type use int
 const (
 	unused use = iota
 	inUse
-	onlyThere // only the broker serves streams groups and share groups
+	onlyThere // a streams or share group, which only the broker can serve
 )
 
 // groupAtBroker returns the sorted offsets that the broker has for a group. It returns no offsets if clients use the group at the

@@ -30,7 +30,7 @@ type Options struct {
 	// Group and Txn send a request to the shard of its group or transactional id, even if the broker owns that group or id.
 	Group func(group.Request) (group.Response, error)
 	Txn   func(txn.Request) (txn.Response, error)
-	// AwaitTopics fails if a request names a topic that was recreated, as long as groups still have offsets of the old topic.
+	// AwaitTopics fails if a request names a recreated topic while groups still have offsets of the old topic.
 	AwaitTopics func(group.Request) error
 	Log         zerolog.Logger
 }
@@ -136,7 +136,7 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, er
 		return false, err
 	}
 	may := !errors.Is(err, kerr.UnknownTopicOrPartition)
-	if !may { // other implementations of Kafka's protocol keep their names elsewhere
+	if !may { // other implementations of Kafka's protocol have no such internal topic, so list the ids instead
 		all, err := c.Owners.Cluster.Each(ctx, cluster.ListRequest(kind))
 		if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
 			return false, err

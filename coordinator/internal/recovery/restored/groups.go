@@ -38,8 +38,8 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 	case errors.Is(err, kerr.InvalidGroupID):
 		return ownership.Kcoord, nil
 	case isDenied(err) && (own.Record == nil && !p.wasMoving || c.Mirror.IsTurnedOff()):
-		// kcoord's account may not access the group at the broker. If it has never reached the group there, kcoord cannot have
-		// changed the broker's copy.
+		// kcoord's account is denied access to the group at the broker. The comparison can be skipped if the account has never
+		// reached the group there, because kcoord then cannot have changed the broker's copy.
 		return c.uncompared(name, err), nil
 	case err != nil:
 		return ownership.Nobody, err
@@ -96,7 +96,7 @@ func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []c
 	if note := mirror.Covering(own.Record, own.offsets, there); err == nil && mayReplace && !slices.Equal(note, own.Record) {
 		err = c.Owners.Write(ctx, name, ownership.Record{Label: mirror.Label, Value: note})
 	}
-	if err == nil { // consumers may have committed the same offsets again and again since the backup
+	if err == nil { // restart the retention time: consumers may have kept committing the same offsets since the backup
 		_, err = c.Group(ownership.Restore{Name: name, Renews: true})
 	}
 	return err
@@ -114,13 +114,13 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	const seemsOlder = "the broker's higher offsets of a restored group seem older than the restored log, and do not count: the group was bypassed, or the clocks differ"
 	isNotLower := func(o cluster.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
-		// A change at the broker since then may come from the client that bypassed kcoord. But it may also be a reset that
-		// followed after the operator had ended the bypass.
+		// An offset that has changed at the broker since the bypass has two possible sources: the client that bypassed kcoord, or
+		// a reset after the operator had ended the bypass. So take only the lower offsets.
 		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
 		return slices.DeleteFunc(mirror.SinceBypass(own.Record, differing), isNotLower), false, nil
 	}
-	// The mirror's own write at the broker can be later than the group's latest commit, and still carry an older offset. So use
-	// the later of the two times.
+	// The broker's offsets are newer only if they were committed after both the group's latest commit and the mirror's latest
+	// write. The mirror's write can be the later of the two, and still carry an older offset.
 	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
 	if p.isLatest && len(unnoted) == 0 {
@@ -139,7 +139,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	case err == nil && committedThere.Before(committed):
 		isImported := own.Record == nil && !c.Mirror.IsTurnedOn()
 		isOlderCopy := len(unnoted) == 0 && mirror.MayBeNoted(own.Record, committedThere)
-		if isImported || isOlderCopy { // the lower offsets would repeat records after every restore, even with right clocks
+		if isImported || isOlderCopy { // taking the lower offsets would repeat records after every restore, even with correct clocks
 			c.warn(name, nil, "kcoord keeps the restored offsets of this group, because the broker's seem older: if you have reset groups since the backup, check their offsets")
 			return nil, true, nil
 		}
@@ -150,7 +150,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	case err == nil && committedThere.Before(p.servedUntil) && hasHigher:
 		c.audit(zerolog.WarnLevel, name).Msg(seemsOlder)
 		return skipNothing, false, nil
-	case err == nil: // a reset may have led back to an offset that the note has
+	case err == nil: // a lower offset counts even if the mirror's record lists it, because a reset may have returned to it
 		return slices.DeleteFunc(differing, func(o cluster.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, commitlog.ErrNoCommit):
 		return nil, false, err

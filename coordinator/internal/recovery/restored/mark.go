@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// wasMoving is the Data of a mark (see Mark) for a group or transactional id that was changing its owner in the restored log. It
-// is used only if kcoord did not serve the group or id in that phase of the change.
+// wasMoving is the Data of a mark (see Mark) for a group or transactional id that was changing its owner in the restored log. If
+// kcoord still served the group or id in that phase of the change, the Data is empty instead.
 const wasMoving = "moving"
 
 // latestPrefix begins the Data of a mark (see Mark) if the restored log is the newest one that exists. The time follows the
@@ -32,8 +32,8 @@ func servedUntil(data []byte) (until time.Time) {
 const maxStep = 256 << 10
 
 // Mark logs the phase ownership.Restored for each group or transactional id of a shard, and returns their number. These records
-// are called marks. The shard must not be open. The log is complete up to the time until, which may be zero. The function prepare
-// must succeed before the first mark is written.
+// are called marks. The shard must not be open. The argument until is the time up to which the log is complete, or zero if that
+// is unknown. Mark calls prepare before it writes the first mark, and stops if prepare fails.
 func Mark(b storage.Backend, shard storage.ShardID, until time.Time, isLatest bool, prepare func() error) (names int, err error) {
 	durable := wait.NewDurable[storage.Offset]()
 	log, err := b.Open(shard, durable.Report)

@@ -37,7 +37,7 @@ func (c *Comparer) awaitReadable(ctx context.Context, name entity.Name, isResume
 			err = c.read(name)
 		}
 	}
-	if err == nil && name.Kind == entity.Group { // the start after the restore could not see its members
+	if err == nil && name.Kind == entity.Group { // remove the group's restored members, which were unreadable at the first start
 		_, err = c.Group(ownership.Restore{Name: name})
 	}
 	if err == nil {
