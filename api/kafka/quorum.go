@@ -30,7 +30,8 @@ type Quorum interface {
 	HasKey(nodekey.Fingerprint) bool
 	// AgreesOnAddresses reports whether all gateways give clients the same addresses for the brokers.
 	AgreesOnAddresses() bool
-	// Gate returns the gate of a broker's port. The quorum uses it to move the broker to another gateway.
+	// Gate returns the reroute.Gate that admits Produce requests at a broker's port. The quorum uses it to drain these requests
+	// before another gateway takes over the broker.
 	Gate(listener string, broker int32) *reroute.Gate
 }
 
@@ -41,8 +42,8 @@ type Role struct {
 	Leader Leader // set on a follower
 }
 
-// latestRole returns the role of the latest term. It may be newer than a connection's role, because a request that the
-// broker has parked may outlast its term.
+// latestRole returns the role of the latest term. A connection may still have an older role, because a request that waits at the
+// broker can outlast its term.
 func (s *Server) latestRole() *Role {
 	if s.o.Quorum == nil {
 		return &s.singleRole
@@ -99,8 +100,9 @@ func (c *conn) leader() (Peer, bool) {
 
 // nextFrame waits for the next request, and returns its size. It also sets the role in which the request is handled.
 //
-// A queued request gets the same role as the request before it. Its client may have timed out and sent newer offsets to
-// another leader. If a later term accepted the queued request, it would overwrite these offsets.
+// A request that was already queued keeps the role of the request before it, even if the term has changed. Its client may have
+// timed out and sent newer offsets to another leader. If a later term accepted the queued request, it would overwrite these
+// offsets.
 func (c *conn) nextFrame() (int, error) {
 	q := c.srv.o.Quorum
 	keepsRole := q == nil || c.isRelayed || (c.role != q.Role() && c.in.HasArrived())
@@ -154,8 +156,8 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
-// Txn passes a request to the leader only if it prepares the forwarding of a client's request to the broker, or reports the
-// outcome. It refuses all other requests.
+// Txn passes a request to the leader. The leader's session accepts only the requests that a follower needs to forward a client's
+// request to the broker: the check before it, and the report of its outcome.
 func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {
 	if f.leader == nil {
 		reply(nil, coordinator.ErrNotCoordinator)
@@ -176,8 +178,8 @@ func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 	reply(nil, f.listError())
 }
 
-// listError returns the follower's error for a request to list groups or transactions. It is nil if the follower should answer
-// with an empty list, and a retriable error otherwise.
+// listError returns the follower's error for a request to list groups or transactions. It is nil if the client gets the list from
+// the leader, so that the follower can answer with an empty list. Otherwise it is a retriable error.
 func (f follower) listError() error {
 	if f.listsNothing() {
 		return nil

@@ -18,7 +18,7 @@ func (c *conn) IsForLeader(k *call.Call) bool {
 	}
 	switch k.API.Key {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
-		return k.Version == 0 // Kafka kept these offsets in ZooKeeper
+		return k.Version == 0 // version 0 needs no coordinator, because Kafka kept these offsets in ZooKeeper
 	case kmsg.ListGroups, kmsg.ListTransactions:
 		return !c.leavesListToLeader()
 	case kmsg.UpdateFeatures:
@@ -61,14 +61,14 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 	defer near.Close()
 	defer context.AfterFunc(ctx, func() { near.Close() })()
 	c.principal = principal
-	c.hasFetched = true // the client's earlier requests are unknown
+	c.hasFetched = true // assume so, because the leader has not seen the client's earlier requests
 	s.start(c)
 	return roundTrip(near, append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }
 
-// leavesListToLeader reports whether a follower leaves kcoord's groups or transactional ids out of its response to the current
-// ListGroups or ListTransactions. It does so if the client's Metadata lists the leader as another broker, because clients ask
-// every broker.
+// leavesListToLeader reports whether a follower leaves kcoord's groups or transactional ids out of its response to ListGroups or
+// ListTransactions. It does so if the client's Metadata lists the leader as a separate broker. Clients ask every broker, so this
+// client gets those names from the leader.
 func (c *conn) leavesListToLeader() bool {
 	leader, ok := c.leader()
 	if c.port.listener.Gateway != nil {

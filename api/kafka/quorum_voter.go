@@ -20,7 +20,7 @@ import (
 // Among the voters, only the leader lists groups and transactional ids. While the quorum has no majority, dead voters stay in the
 // list of brokers.
 
-// voterAPIs override their entries in the dispatch table at the own port of a gateway in a quorum.
+// voterAPIs has the handlers with which a gateway in a quorum answers at its own port. They replace those of the dispatch table.
 var voterAPIs = map[kmsg.Key]call.Handler{
 	kmsg.DescribeLogDirs:         call.Decoded(describeNoLogDirs),
 	kmsg.AlterReplicaLogDirs:     call.Decoded(refuseReplicaMoves),
@@ -36,7 +36,7 @@ func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
 		return nil
 	}
 	switch req := a.Key.Request().(type) {
-	case *kmsg.DescribeConfigsRequest: // the settings of topics can be large, so they are streamed
+	case *kmsg.DescribeConfigsRequest: // unless it names a voter, forward it: the settings of topics can be large, so they are streamed
 		if !c.peek(a, h, n, req) || !slices.ContainsFunc(req.Resources, describesVoter) {
 			return nil
 		}
@@ -140,7 +140,7 @@ func describeVoterConfigs(k *call.Call, req *kmsg.DescribeConfigsRequest) error 
 		if !describesVoter(r) {
 			continue
 		}
-		var voter kmsg.DescribeConfigsResponseResource // it has no loggers
+		var voter kmsg.DescribeConfigsResponseResource // stays empty for a request about loggers, because a voter has none
 		if r.ResourceType == kmsg.ConfigResourceTypeBroker {
 			var err error
 			if voter, err = describeOwnBroker(k, *req, r); err != nil {
@@ -166,7 +166,7 @@ func describesVoter(r kmsg.DescribeConfigsRequestResource) bool {
 func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.DescribeConfigsRequestResource) (kmsg.DescribeConfigsResponseResource, error) {
 	c := k.Conn.(*conn)
 	ids := c.srv.o.Upstream.Live()
-	first := max(slices.Index(ids, c.port.describedBroker.Load()), 0) // brokers log each refusal, and most clients share one broker
+	first := max(slices.Index(ids, c.port.describedBroker.Load()), 0) // start with the id that worked last: brokers log each refusal, and most clients share one broker
 	for _, id := range slices.Concat(ids[first:], ids[:first]) {
 		r.ResourceName = strconv.Itoa(int(id))
 		req.Resources = []kmsg.DescribeConfigsRequestResource{r}
@@ -190,7 +190,7 @@ func describeAtBroker(k *call.Call, req *kmsg.DescribeConfigsRequest) ([]kmsg.De
 	}
 	resources := resp.(*kmsg.DescribeConfigsResponse).Resources
 	for _, r := range resources {
-		for i := range r.Configs { // version 0 has this flag instead of the source
+		for i := range r.Configs { // version 0 of the response has IsDefault instead of Source
 			r.Configs[i].IsDefault = r.Configs[i].Source == kmsg.ConfigSourceDefaultConfig
 		}
 	}

@@ -80,11 +80,11 @@ type origin struct {
 	near   net.Conn
 	number uint64
 	broker relay.Asker
-	latest atomic.Pointer[relay.Request] // without its frame
+	latest atomic.Pointer[relay.Request] // the latest relayed request, without its frame
 
 	// Only the holder of conn.reading uses these fields.
 	logins   int
-	versions map[kmsg.Key]relay.Answer // they last as long as the connection to the broker, and so as the client's
+	versions map[kmsg.Key]relay.Answer // the broker's API versions; the cache stays valid, because the client keeps one connection to the broker
 }
 
 // Handle implements relay.Conn.

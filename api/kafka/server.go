@@ -47,7 +47,7 @@ type Options struct {
 	TransactionVersion int16
 	// Embedded is true if the broker runs inside this process (see package embedded).
 	Embedded bool
-	// OnlyClassicGroups: the setting group.coordinator.rebalance.protocols does not include "consumer".
+	// OnlyClassicGroups is true if the setting group.coordinator.rebalance.protocols does not include "consumer".
 	OnlyClassicGroups bool
 
 	Upstream *upstream.Broker
@@ -86,8 +86,8 @@ type Server struct {
 	workarounds *workarounds.Server
 	isGateway   atomic.Bool // set by Serve
 
-	followerWitnesses func() (*cluster.Client, error) // calls openWitnesses once
-	closeWitnesses    func()                          // nil until then
+	followerWitnesses func() (*cluster.Client, error) // returns the client with which a follower asks the brokers to confirm a coordinator
+	closeWitnesses    func()                          // closes that client; nil until openWitnesses has opened it
 
 	oldClients    clients.Registry
 	oldClientsLog logLimit // limits the log lines about old clients
@@ -235,7 +235,7 @@ func (s *Server) admit(c *conn) error {
 	if s.draining {
 		return errLimit
 	}
-	if c.origin == nil { // otherwise the follower has the socket, and has applied its limits
+	if c.origin == nil { // a relayed connection does not count: the follower has its socket, and has applied the limits
 		if err := s.takeSocket(c); err != nil {
 			return err
 		}

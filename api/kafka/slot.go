@@ -34,7 +34,7 @@ type slot struct {
 
 	// The broker's response.
 	size    int32          // size of the response's frame without the first four bytes
-	produce *proxy.Produce // the Produce, if kcoord has changed it for the broker; otherwise nil
+	produce *proxy.Produce // set only if the Produce must see the broker's response; see Produce.NeedsResponse
 }
 
 // slots contains unused slots.

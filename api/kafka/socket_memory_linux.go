@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// limitUnsent limits the responses that wait in a client's socket. Bytes in flight do not count, so a distant client keeps its
-// throughput. The client may be nil.
+// limitUnsent limits how many bytes of responses may wait unsent in a client's socket. Bytes in flight do not count, so a distant
+// client keeps its throughput. The argument client may be nil.
 func limitUnsent(client *net.TCPConn, bytes int) {
 	if client == nil {
 		return

@@ -17,8 +17,9 @@ import (
 const (
 	// maxTopicsResponse limits the responses that kcoord searches for changed topics.
 	maxTopicsResponse = 32 << 20
-	// bytesPerElement is used to reserve memory before kcoord searches a response for changed topics. The memory budget counts
-	// array elements of requests, and this many bytes of a response need about as much memory as one element.
+	// bytesPerElement converts the size of a response to the unit of the memory budget, which counts the array elements of
+	// requests. This many bytes of a response need about as much memory as one element. kcoord reserves that memory before it
+	// searches a response for changed topics.
 	bytesPerElement = 32
 )
 

@@ -36,7 +36,7 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 	}
 	defer c.withdraw(k) // does nothing if the call has a response
 	if err := c.endError(); err != nil && a.Polls {
-		return err // conn.drain has not seen this call
+		return err // conn.drain may have run before this call began, and then would not end its wait for records
 	}
 	defer c.in.Discard(n)
 	old := legacy.Request{

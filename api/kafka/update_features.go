@@ -65,7 +65,7 @@ func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesReque
 	}
 	req.Version = min(req.Version, last)
 	h := featureupdate.Handler{Guard: c.srv.o.Features, By: by, Forward: k.ForwardAsIs, AwaitShown: c.srv.awaitShown}
-	if c.greeting.Versions != nil { // ask again, because the greeting keeps no feature levels
+	if c.greeting.Versions != nil { // ask again, because the stored ApiVersions response has no feature levels
 		resp, err := c.AskBroker().Ask(c.greeting.Request())
 		if err != nil {
 			return nil, err
@@ -184,7 +184,7 @@ func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.
 		}
 		named[f.Feature] = true
 	}
-	for f, level := range to.Levels.Lowered(to.Version) { // a downgrade also lowers features that need the old version
+	for f, level := range to.Levels.Lowered(to.Version) { // a downgrade also lowers the features that the new version does not support
 		feature := metadataversion.Feature(f)
 		if to.Version < now.Version && !named[feature.String()] || !a.isOwnFeature(feature) {
 			to.Levels[f] = level

@@ -124,13 +124,14 @@ func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bo
 	case !c.workarounds.ShouldRefuseLookup(now, l):
 	case isOfGroup:
 		return unavailable(k, f.Key)
-	default: // a producer takes the address from its Metadata, and refreshes that for an unknown id, but not after an error
+	default: // a producer takes the address from its Metadata; an unknown id makes it refresh that, but an error does not
 		f.NodeID = workarounds.UnlistedID
 	}
 	return f
 }
 
-// aliasID returns a made-up node id for a broker. It changes with the broker's address, and is the same at all gateways.
+// aliasID returns a made-up node id for a broker. FindCoordinator names this id to make a client forget the broker's old address.
+// The id changes with the broker's address, and is the same at all gateways.
 func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 	at, _ := gateway.Address(broker, "")
 	h := fnv.New32a()
@@ -166,7 +167,8 @@ func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 }
 
 // checkRefusals returns an error if this follower keeps refusing the client's requests, so that the client should try another
-// node. While there is a leader, it does so only at the gateway's own port, because the ports for brokers also carry records.
+// node. While there is a leader, the error occurs only at the gateway's own port, because connections to the brokers' ports also
+// carry records.
 func (c *conn) checkRefusals() error {
 	if !c.IsFollower() {
 		return nil

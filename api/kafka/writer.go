@@ -15,14 +15,14 @@ func (c *conn) startWriter() {
 	}
 }
 
-// handled runs on the reader after the handler of a call has returned. If the response is ready, the reader writes it itself,
-// because starting the writer would cost as much as the whole request. If more requests have arrived, the writer sends their
-// responses together.
+// handled runs on the reader goroutine after the handler of a call has returned. If the response is ready, the reader writes it
+// itself, because starting the writer goroutine would cost as much as the whole request. But if more requests have arrived, the
+// reader leaves the response to the writer, which can send several together.
 func (c *conn) handled(k *slot) {
 	if !c.endHandling(k) {
 		return
 	}
-	defer panics.Exit() // the connection cannot end unless stopWriting returns
+	defer panics.Exit() // a panic in stopWriting ends the process, because the connection could never end
 	c.guard(func() {
 		buf := outBuffer(k.isLarge())
 		c.writeTo(buf, k)
@@ -69,9 +69,9 @@ func (c *conn) flushed() {
 	}
 }
 
-// expectsResponse reports whether the oldest pending call will still get a response. If the connection to the broker is lost,
-// forwarded calls get none. Neither do calls with API.Parks, such as JoinGroup and UpdateFeatures. While the server shuts down, a
-// request that waits for records gets no response, unless other requests wait behind it. REQUIRES mu.
+// expectsResponse reports whether the oldest pending call will still get a response. It is false in two cases, unless that
+// response is ready. First, the connection to the broker is lost, and the call is forwarded or has API.Parks, such as JoinGroup
+// and UpdateFeatures. Second, the server shuts down, and all pending calls still wait for records (API.Polls). REQUIRES mu.
 func (c *conn) expectsResponse() bool {
 	if len(c.calls) == 0 {
 		return false

@@ -3,10 +3,10 @@
 //
 // A Session is one connection to one term of a leader. It never reconnects. Two rules follow from this:
 //
-//   - An EndWrite can only reach the term that counted the write. A later term assumes that the writes of open
-//     transactions are unanswered, unless its predecessor has drained them.
-//   - When a session ends, the leader counts its open writes as unanswered, because the follower may still pass them to
-//     a broker. Both sides end a session that is silent for three seconds.
+//   - An EndWrite can only reach the term that counted the write as in flight. A later term assumes that open transactions have
+//     unanswered writes, whose records may still arrive, unless the previous leader has drained those writes.
+//   - When a session ends, the leader counts the session's writes in flight as unanswered, because the follower may still pass
+//     them to a broker. Both sides end a session that is silent for three seconds.
 //
 // Messages are encoded with gob, which matches fields by name. Builds of two releases talk to each other during an
 // upgrade, so fields can be added, but not renamed. This includes the types of other packages in the messages.
@@ -28,5 +28,6 @@
 // During an election, FindCoordinator waits for the next leader. A gateway's own port closes a connection after repeated
 // NOT_COORDINATOR answers, so that the client resolves the leader's name again: this node may have the leader's old address.
 //
-// A request belongs to the term in which it arrived, because its client may since have committed newer offsets elsewhere.
+// A request is handled only in the term in which it arrived. In a later term, it could overwrite newer offsets that its client
+// has since committed at another node.
 package leader

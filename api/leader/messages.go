@@ -62,7 +62,7 @@ type kafkaRequest struct {
 
 type response struct {
 	ID      uint64
-	Failed  bool // the request may have taken effect
+	Failed  bool // the call has failed, but may still have taken effect
 	Code    int16
 	Verdict txn.WriteVerdict
 	Frame   []byte
@@ -75,7 +75,7 @@ type response struct {
 	Refusal      string
 	HasNoVerdict bool
 	Conn         uint64    // answers NumberConn
-	Question     *question // makes the message a request of the leader, without an ID
+	Question     *question // if set, the message is a question from the leader and not a response, so ID is unset
 }
 
 // link sends and receives the messages of one connection.

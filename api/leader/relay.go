@@ -61,8 +61,8 @@ func (s *Session) answerQuestion(q *question) {
 	s.link.send(request{Answer: &answer{q.ID, a}})
 }
 
-// handleRelay handles the messages about relayed connections, and returns false for all others. It runs in the order of the
-// messages. Otherwise a request could be handled after the later message that closes its connection, and would open that
+// handleRelay handles the messages about relayed connections, and returns false for all others. It must see the messages in the
+// order of their arrival. Otherwise a request could be handled after the message that closes its connection, and would open that
 // connection again.
 func (f *follower) handleRelay(req request) bool {
 	switch {

@@ -136,7 +136,7 @@ func (f *follower) handle(req request) response {
 	case req.Kafka != nil:
 		frame, err := f.term.Answer(f.link.ctx, req.Kafka.Client, req.Kafka.Principal, req.Kafka.Frame)
 		return response{Frame: frame, Failed: err != nil}
-	default: // a call of a later release
+	default: // an unknown call, from a follower that runs a later release
 		return response{Failed: true}
 	}
 	return response{}

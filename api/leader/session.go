@@ -92,12 +92,12 @@ func resultOf(resp response, ok bool) (response, error) {
 	return resp, nil
 }
 
-// Txn passes a request to the leader only if it prepares the forwarding of a client's request to the broker, or reports the
-// outcome. It refuses all other requests.
+// Txn passes a request to the leader. It accepts only the requests that a follower needs to forward a client's request to the
+// broker: the check before it, and the report of its outcome. It refuses all others.
 func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	switch req := req.(type) {
 	case txn.AddImplicit:
-		req.Conn = 0 // the numbers of two nodes cannot be compared
+		req.Conn = 0 // the leader cannot compare a follower's connection numbers with its own
 		resp, err := s.call(request{AddImplicit: &req})
 		reply(txn.Result{Code: resp.Code}, err)
 	case txn.BeginWrite:

@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// Exchange sends requests that kcoord has built itself over a client's connection to the broker. They have the client
-// id and the correlation id of the client's request. No forwarded request may be in flight meanwhile.
+// Exchange sends kcoord's own requests over a client's connection to the broker. These requests carry the client id and the
+// correlation id of the client's current request. No forwarded request may be in flight meanwhile.
 type Exchange struct {
 	b             *BrokerConn
 	format        *kmsg.RequestFormatter
@@ -34,8 +34,8 @@ func (e Exchange) Tell(req kmsg.Request) error {
 	return e.b.Send(e.format.AppendRequest(nil, req, e.correlationID))
 }
 
-// Ask sends a request and returns the response. Before it reads the response, it calls admit with its size.
-// If admit fails, Ask skips the response and returns that error.
+// Ask sends a request and returns the response. Before it reads the response, it calls admit with the response's size. If admit
+// fails, Ask skips the response and returns that error.
 func (e Exchange) Ask(req kmsg.Request, admit func(size int) error) (kmsg.Response, error) {
 	e.b.asking.Store(true)
 	if err := e.Tell(req); err != nil {

@@ -65,7 +65,7 @@ func (b *BrokerConn) addresses(client net.Conn) addresses {
 type brokerList struct {
 	flexible, hasRack bool
 	hasFenced         bool
-	isEmptyOnError    bool // a response with an error gets no extra brokers
+	isEmptyOnError    bool // an empty list means that the response has an error, so no extra brokers are added
 }
 
 // rewrite reads a list of brokers and appends it to out with the gateway's addresses. Brokers without such an address
@@ -284,7 +284,7 @@ func skipSharePartitions(key, version int16, w *wire.Walker) {
 			w.Skip(4)
 			skipError()
 			if key == keyShareFetch {
-				skipError() // of the acknowledgements
+				skipError() // the error of the acknowledgements
 			}
 			w.Skip(4 + 4) // current leader
 			w.SkipTags()

@@ -18,8 +18,8 @@
 //
 // # What replaces the brokers' verification
 //
-// A broker verifies nothing with transaction.partition.verification.enable=false and Produce 11 or earlier. This list has
-// what Kafka 4.4.0 does otherwise, and what kcoord does in its place:
+// A broker verifies nothing with transaction.partition.verification.enable=false and Produce 11 or earlier. This list shows
+// each check that Kafka 4.4.0 makes with verification on, and what kcoord does in its place:
 //
 //   - ReplicaManager asks the coordinator whether the producer id and the epoch are current, and whether the ongoing transaction
 //     has the partition. ProduceChecker asks the same with txn.BeginWrite.
@@ -36,8 +36,8 @@
 //
 // The broker still refuses old epochs, recognizes duplicates, and checks the sequence numbers of the producers that it knows.
 //
-// If the broker owns the id, it verifies version 2 itself, and package brokertxns verifies version 1. But the broker's markers
-// do not wait for a write that kcoord has already forwarded.
+// If the broker owns the transactional id, it verifies writes of transaction version 2 itself, and package brokertxns verifies
+// those of version 1. But the broker's markers do not wait for a write that kcoord has already forwarded.
 //
 // # What the clients of a gateway see
 //
@@ -45,9 +45,10 @@
 // dead broker refuses connections, so that producers wait for a new leader without using up their retries. Each new
 // connection to a broker is checked for its cluster id and node id, because another broker may have taken the address.
 //
-// When a broker stops, a single gateway closes the connections to the coordinator that have used that broker. In a quorum, such
-// a connection stays open unless one of its requests waits for the broker, and its next request goes to another one. A SASL
-// login cannot move, so its connection ends with the next request for a broker, or at once if kcoord checks its rights.
+// A client's connection to the coordinator may also use a broker. When that broker stops, a gateway without a quorum closes the
+// connection. In a quorum, the connection stays open unless one of its requests waits for the broker, and its next request goes
+// to another broker. A SASL login cannot move to another broker. So a connection with such a login ends with its next request
+// for a broker, or at once if kcoord checks the client's rights.
 //
 // All ports name the same coordinator for a key, and each group is listed at one port. In a quorum, Metadata lists the
 // leader as a broker, because many clients look up the coordinator's address there. Some clients never return to their

@@ -26,7 +26,7 @@ func (a Address) String() string { return net.JoinHostPort(a.Host, strconv.Itoa(
 // Ports assigns an address to each broker.
 type Ports struct {
 	Nodes map[int32]Address // by node id
-	Rest  *Address          // for all other brokers: the node id is added to the port
+	Rest  *Address          // the base address for all other brokers: a broker's node id is added to its port
 }
 
 func (p Ports) address(id int32) (Address, bool) {

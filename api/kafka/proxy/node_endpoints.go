@@ -22,8 +22,8 @@ type tail struct {
 	tags      []tagged
 }
 
-// isEmpty reports whether the response ends with neither a list of addresses nor tagged fields. In that case, the broker's own
-// bytes are relayed.
+// isEmpty reports whether the end of the response has no list of addresses and no tagged fields. Such an end is relayed
+// unchanged.
 func (t tail) isEmpty() bool { return t.endpoints == nil && len(t.tags) == 0 }
 
 func (t tail) appendTo(out []byte) []byte { return appendTags(append(out, t.endpoints...), t.tags) }

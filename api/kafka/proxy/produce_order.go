@@ -11,7 +11,7 @@ import (
 // checkOrder returns error codes for the batches that would overtake their producer's first batch in a partition. It may wait, so
 // it runs before the request counts as in flight.
 func (c *ProduceChecker) checkOrder(client Client, version int16, p *Produce, producer txn.Producer) firstbatch.Codes {
-	if c.Order == nil || p.request.Acks == 0 { // without responses, a producer repeats nothing
+	if c.Order == nil || p.request.Acks == 0 { // with acks=0, a producer gets no responses and retries no batch
 		return nil
 	}
 	w := writeOf(p.request, version, producer)
@@ -36,7 +36,8 @@ func writeOf(req *kmsg.ProduceRequest, version int16, producer txn.Producer) fir
 	return w
 }
 
-// NeedsResponse reports whether Response.Produce must be set.
+// NeedsResponse reports whether the Produce must see the broker's response. If so, the caller must set Response.Produce for
+// Relay.
 func (p *Produce) NeedsResponse() bool { return p.changed || p.answered != nil }
 
 // noteResponse tells ProduceChecker.Order which batches the broker has written.

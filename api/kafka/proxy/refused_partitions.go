@@ -76,8 +76,8 @@ func (p *Produce) refuseDeniedTopics(rights access.Authorizer, version int16) er
 	return err
 }
 
-// refusalMessage returns a message that explains a refusal if the code for the client hides its real cause. For other codes it
-// returns "".
+// refusalMessage returns the error message for a refused partition. Only the codes that hide the real cause from the client get a
+// message. For other codes it returns "".
 func refusalMessage(cause, code int16) string {
 	switch code {
 	case kerr.InvalidTxnState.Code:

@@ -21,8 +21,8 @@ const handshakeTimeout = 10 * time.Second
 // Handshake starts TLS on a new connection to an address. A nil Handshake means that TLS is not used.
 type Handshake func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error)
 
-// run performs the TLS handshake, if there is one, and returns the secured connection. Each dial calls it last. After a failure
-// it closes nc.
+// run performs the TLS handshake, if there is one, and returns the secured connection. It is the last step of each dial. After a
+// failure it closes nc.
 func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
 	noteDialed(ctx, addr)
 	if h == nil {
@@ -85,8 +85,8 @@ func (g Guard) dial(ctx context.Context, addr string) (net.Conn, error) {
 // has moved.
 type SharedPort struct {
 	Upstream, Listen string
-	TLS              Handshake // for Listen
-	Advertised       string    // certificates and logins have the host of this address
+	TLS              Handshake // the handshake for connections to Listen
+	Advertised       string    // the address whose host name TLS verification and logins use
 }
 
 // Dial connects to an address and starts TLS. It does not log in.

@@ -20,8 +20,8 @@ const authorizerRetry = 10 * time.Second
 // authorizers tracks whether the brokers have an authorizer. That changes only when a broker restarts. So kcoord asks whenever
 // it opens a new connection to refresh its metadata. A gateway also asks all brokers when one has joined or left.
 type authorizers struct {
-	hasNone   atomic.Bool // the broker of the refreshes has said so
-	elsewhere atomic.Bool // some broker behind a gateway has one
+	hasNone   atomic.Bool // the broker that answers the refreshes has reported that it has no authorizer
+	elsewhere atomic.Bool // some broker behind a gateway has an authorizer
 	recheck   chan struct{}
 
 	// Only Broker.run uses these fields.
@@ -36,7 +36,8 @@ func (b *Broker) MayHaveAuthorizer() bool {
 	return !b.authorizers.hasNone.Load() || b.authorizers.elsewhere.Load()
 }
 
-// refreshAuthorizer runs after each successful refresh over l.
+// refreshAuthorizer asks the broker whether it has an authorizer, once for each connection of l. It runs after each successful
+// refresh.
 func (b *Broker) refreshAuthorizer(ctx context.Context, l *link) {
 	a := &b.authorizers
 	if !b.o.WatchAuthorizer || l.nc == nil {
@@ -80,7 +81,7 @@ func (b *Broker) watchAuthorizers(ctx context.Context) {
 		retry = nil
 		live := b.liveAddresses()
 		if len(live) == 1 {
-			live = nil // the refreshes ask this broker
+			live = nil // refreshAuthorizer already asks the only broker
 		}
 		for _, addr := range live {
 			if answer, err := b.hasAuthorizerAt(ctx, addr); err == nil {

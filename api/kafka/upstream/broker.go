@@ -50,7 +50,7 @@ type Broker struct {
 	groupSettings   *groupconfig.Cache
 	authorizers     authorizers
 	hostACLs        hostACLs
-	nodeCheckDenied atomic.Pointer[time.Time] // see checkNodeID
+	nodeCheckDenied atomic.Pointer[time.Time] // when a broker last denied the request of checkNodeID
 
 	// Only Broker.run uses these fields.
 	second      *secondLink // link to a second broker, which may know more topics; see moveToBetter
@@ -58,7 +58,7 @@ type Broker struct {
 	dispute     dispute
 	isReady     bool   // whether the channel ready is closed
 	hasCompared bool   // whether the first list of topics was compared with that of a second broker
-	tries       int    // number of refreshes until the channel tried was closed
+	tries       int    // counts the attempts to refresh; stops when the channel tried is closed
 	refusals    int    // number of responses in a row that came from another cluster
 	bypassAddr  string // the address that the last bypass warning named, or unknownBroker; empty: no warning
 }
@@ -169,7 +169,7 @@ func (b *Broker) run(ctx context.Context) {
 	}
 	l := b.anyLink()
 	l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
-		if !reflect.DeepEqual(b.Versions(), resp) { // callers compare the pointers
+		if !reflect.DeepEqual(b.Versions(), resp) { // keep the old pointer if nothing has changed, because callers compare pointers
 			b.versions.Store(resp)
 		}
 	}
@@ -197,7 +197,7 @@ func (b *Broker) run(ctx context.Context) {
 		case <-tick.C:
 			refresh = true
 			b.second.moveOn()                            // use each broker in turn
-			b.answer(ctx, l, takeQuestions(b.questions)) // first, because a refresh can take long if the broker hangs
+			b.answer(ctx, l, takeQuestions(b.questions)) // answer before the refresh, which can take long if the broker hangs
 			if fastLeft--; fastLeft == 0 {
 				tick.Reset(b.o.Refresh)
 			}

@@ -80,7 +80,7 @@ func (t *Topics) noteDeleted(name string) {
 
 // publishCatalog replaces the catalog if topics have changed, or if there is none yet.
 func (t *Topics) publishCatalog() {
-	previous, version := t.Catalog(), time.Now().UnixMilli() // records keep versions, so they also grow across restarts
+	previous, version := t.Catalog(), time.Now().UnixMilli() // records store the version, so it must also grow across restarts
 	if previous != nil {
 		if len(t.catalogChanges) == 0 {
 			return

@@ -20,7 +20,7 @@ type Login struct {
 	mu       sync.Mutex
 	newest   *credentials
 	older    []*credentials // empty before the first Replace; the slice never changes
-	accepted *credentials   // of the latest successful login; nil before the first one
+	accepted *credentials   // the credentials of the latest successful login; nil before the first one
 }
 
 // credentials is one version of a Login.
@@ -104,7 +104,7 @@ func (l *link) startWithAnyPassword(ctx context.Context) error {
 	newest, older := g.all()
 	addr := l.addr
 	l.backoff.tried = newest
-	var refusal error // of the newest password
+	var refusal error // the error with which the newest password failed
 	for _, c := range append([]*credentials{newest}, older...) {
 		l.credentials, l.addr = c, addr // ask the same broker
 		err := l.start(ctx, l.fallback.versions())

@@ -25,27 +25,28 @@
 //     missing. The old topic may have been deleted long ago: kcoord may have just started, and learned the old id from a
 //     broker that lags. So only offsets that do not belong to the new id are deleted.
 //
-// Both can still be wrong, so the coordinator puts the offsets back if the topic returns with the same id.
+// Both tests can still be wrong, so the coordinator puts the offsets back if the topic returns with the same id.
 //
 // A new topic of the same name is hidden until OnDeleted has succeeded, and commits to it must be retried. So its first
 // offsets are written after the old ones have been deleted.
 //
-// A topic can be created again between two refreshes. So the coordinator calls Verify before it returns an offset by name,
-// and before a commit by name that is the first of its connection or does not continue from the committed offset. Verify also
-// asks a second broker, and fails if that one differs. If the first answer is late, a gateway accepts another broker's answer,
-// but only if it confirms the view.
+// A topic can be created again between two refreshes. So the coordinator calls Verify before it returns an offset for a topic
+// name. It also calls Verify before a commit by name, if the commit is the first of its connection or does not continue from the
+// committed offset. Verify asks a second broker too, and fails if the two disagree. If the first answer is late, a gateway
+// accepts another broker's answer, but only if it confirms the view.
 //
-// If a topic is deleted while kcoord is down, the view never sees it. The coordinator stores topic ids for this case. It names
-// an absent topic with Expect. If a new topic has the name, Confirm shows whether the brokers agree on the new id.
+// If a topic is deleted while kcoord is down, the view never sees the deletion. The coordinator stores topic ids for this case.
+// It calls Expect to tell the view about a stored topic that is absent. If a new topic has the name, Confirm shows whether the
+// brokers agree on the new id.
 //
 // One goroutine of the Broker sends all questions about topics, one after the other.
 //
 // # The catalog
 //
-// Consumer groups assign the topics of a group.Catalog, and each change of it can start a rebalance. So it changes only
-// on proof: a topic leaves it when it counts as deleted, and its number of partitions never falls. It keeps its topics
-// while the brokers are down, however long that takes. There is none before the first refresh. In gateway mode,
-// that refresh also asks a second broker, because the first one may lag.
+// Consumer groups assign the topics of a group.Catalog, and each change of it can start a rebalance. So the catalog changes
+// only on proof: a topic is removed only when it counts as deleted, and a topic's number of partitions never falls. The catalog
+// keeps its topics while the brokers are down, however long that takes. There is no catalog before the first refresh. In gateway
+// mode, that refresh also asks a second broker, because the first one may lag.
 //
 // # Several brokers
 //

@@ -69,7 +69,7 @@ func dialChecked(ctx context.Context, l *link) (net.Conn, error) {
 // redirectedLogin logs in with the address that was dialed, which may differ from the one that franz-go asked for.
 type redirectedLogin struct {
 	sasl.Mechanism
-	dialed sync.Map // the latest address, by franz-go's address
+	dialed sync.Map // maps each address that franz-go asked for to the address that was last dialed for it
 }
 
 func (r *redirectedLogin) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {

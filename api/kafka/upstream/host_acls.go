@@ -36,15 +36,15 @@ const maxACLFailures = 3
 // hostACLs has the latest ACLs that a broker has shown.
 type hostACLs struct {
 	set     atomic.Pointer[hostacl.Set]   // nil until a broker has answered
-	wake    chan struct{}                 // a client waits for the first answer
+	wake    chan struct{}                 // signals that a client waits for the first read
 	attempt atomic.Pointer[chan struct{}] // closed when the current or next read has ended
 
 	problem atomic.Pointer[string] // why the latest read has failed, and what to do
 
 	// Only watchHostACLs uses these fields.
-	failures  int   // of the same kind, in a row
-	wasHidden bool  // their kind
-	hadAny    bool  // the latest successful read, even before the start, found an ACL for a host
+	failures  int   // the number of failed reads in a row that agree in wasHidden
+	wasHidden bool  // whether the broker refused those reads (hostacl.ErrHidden), as opposed to not answering
+	hadAny    bool  // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
 	reported  *bool // the latest argument that Options.OnHostACLs has accepted
 }
 
@@ -71,7 +71,7 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	if set := h.set.Load(); set != nil {
 		return set, nil
 	}
-	if ended := *h.attempt.Load(); h.set.Load() == nil { // otherwise a read has just ended, and the next one is not due
+	if ended := *h.attempt.Load(); h.set.Load() == nil { // check again: if a read has just ended, the next one is not due, so do not wait for it
 		wait.Signal(h.wake)
 		if err := b.await(ctx, ended); err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	if set := h.set.Load(); set != nil {
 		return set, nil
 	}
-	if b.lacksAuthorizer() { // the caller may have checked that before the first refresh
+	if b.lacksAuthorizer() { // the caller may have looked for an authorizer before the first refresh had ruled one out
 		return noACLs, nil
 	}
 	return nil, errACLsUnknown
@@ -92,7 +92,7 @@ func (b *Broker) lacksAuthorizer() bool { return b.o.WatchAuthorizer && !b.MayHa
 // questions about topics.
 func (b *Broker) watchHostACLs(ctx context.Context) {
 	h, l := &b.hostACLs, b.link()
-	l.await, l.timeout = b.awaitClusterID, markerTimeout // with ZooKeeper, a broker gets ready only after requests through its sidecar
+	l.await, l.timeout = b.awaitClusterID, markerTimeout // not awaitCluster: with ZooKeeper, a broker gets ready only after requests have passed its sidecar
 	defer l.close()
 	h.hadAny = b.o.HadHostACLs != nil && *b.o.HadHostACLs
 	ready := b.ready
@@ -138,12 +138,12 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		h.failures, h.wasHidden = 0, isHidden
 	}
 	known := h.set.Load()
-	isRefusing := known != nil && known.WhyUnknown() != nil // one error must not end that
+	isRefusing := known != nil && known.WhyUnknown() != nil // the ACLs are unknown, so kcoord refuses clients; a single error must not lift that
 	if h.failures++; ctx.Err() != nil || !isDenied && (!isHidden || isRefusing) && h.failures < maxACLFailures {
 		return minACLPause
 	}
 	l.close()
-	if isHidden && !isDenied && !h.hadAny { // such an authorizer has rules of its own
+	if isHidden && !isDenied && !h.hadAny { // an authorizer that cannot list ACLs has rules of its own
 		if known == nil || isRefusing {
 			h.failures = 1
 			h.set.Store(assumedNoACLs)
@@ -175,7 +175,7 @@ func (b *Broker) keepHostACLs(cause error, advice string) {
 	problem := "kcoord cannot read the ACLs, so new ACLs for hosts do not hold: " + advice
 	if known := h.set.Load(); known == nil || known.WhyUnknown() != nil {
 		problem = "kcoord cannot read the ACLs, so it refuses clients from other addresses than its own: " + advice
-		h.set.Store(hostacl.Unknown(errors.New(problem))) // a new one, so that clients that may read the ACLs do that again
+		h.set.Store(hostacl.Unknown(errors.New(problem))) // a new pointer makes clients try again to read the ACLs over their own connections
 	}
 	if old := h.problem.Swap(&problem); old == nil || *old != problem {
 		b.o.Log.Error().Err(cause).Msg(problem)

@@ -29,9 +29,9 @@ func SetInstance(resp *kmsg.ApiVersionsResponse, instance string) {
 	resp.UnknownTags.Set(instanceTag, []byte(instance))
 }
 
-// Instance returns the instance of the kcoord at the other end of a new connection, or "" if it is not a kcoord.
-// Addresses cannot identify a kcoord, because it can have many addresses: several names, networks, mapped ports and
-// gateway ports. Close the connection afterwards: a broker accepts only one ApiVersions request before a SASL login.
+// Instance returns the instance id of the kcoord at the other end of a new connection, or "" if it is not a kcoord. An address
+// cannot identify a kcoord, because one kcoord can have many: several names, networks, mapped ports and gateway ports. Close the
+// connection afterwards: a broker accepts only one ApiVersions request before a SASL login.
 func Instance(ctx context.Context, nc net.Conn) (instance string, err error) {
 	r, err := Identify(ctx, nc)
 	return r.Instance, err
@@ -54,16 +54,16 @@ func SetNode(resp *kmsg.ApiVersionsResponse, node int32) {
 	resp.UnknownTags.Set(nodeTag, strconv.AppendInt(nil, int64(node), 10))
 }
 
-// ProbeID is the client id with which one kcoord tests the client port of another, or its own. For this id, the port names its
-// coordinator for any key, and does not list the connection as a client.
+// ProbeID is the client id with which a kcoord tests its own client port, or that of another kcoord. For this client id,
+// FindCoordinator names kcoord's coordinator for any key, and the connection is not listed as a client.
 const ProbeID = "kcoord-probe"
 
 // Responder describes the other end of a connection.
 type Responder struct {
 	Instance string // empty unless it is a kcoord
-	// Both fields are false outside a quorum.
+	// HasLeader and LacksLeader tell whether the node knows a leader of its quorum. Both are false outside a quorum.
 	HasLeader, LacksLeader bool
-	// HasNode is false outside a quorum.
+	// HasNode is true if Node holds the responder's id in its quorum. It is false outside a quorum.
 	HasNode bool
 	Node    int32
 }

@@ -34,19 +34,19 @@ type link struct {
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	fallback        *fallback                       // may be nil
-	clientID        *string                         // nil: the default; with cluster.ClientID, the link may have to pass a sidecar
+	clientID        *string                         // nil: the default; cluster.ClientID makes a sidecar forward the requests to its broker unchanged
 	cannotConnect   atomic.Bool                     // the latest attempt has failed; any goroutine may read this
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
 	correlationID   int32
 	usedAt          time.Time     // when the latest response arrived
-	throttle        time.Duration // how long the broker reads no request after usedAt, because of a quota
+	throttle        time.Duration // for this long after usedAt, a quota keeps the broker from reading the next request
 	versions        *kmsg.ApiVersionsResponse
 	versionsAt      time.Time // when the versions were requested
 	metadataVersion int16     // the highest version of Metadata that both sides support
 
 	mechanism   sasl.Mechanism // nil: no login
-	credentials *credentials   // of the latest attempt to log in; nil unless mechanism is a Login
+	credentials *credentials   // used in the latest attempt to log in; nil unless mechanism is a Login
 	dialed      string         // the host:port of nc, for the login
 	saslVersion int16          // the version of SaslAuthenticate; -1 if the broker does not have it
 	renewAt     time.Time      // when the session must be renewed; zero: never
@@ -171,8 +171,8 @@ func (l *link) topics(ctx context.Context, names []string, ids [][16]byte) (*kms
 // versions again.
 func (l *link) open(ctx context.Context) error {
 	if l.nc != nil {
-		// Brokers close idle connections. So after a failure, try a new connection. If the broker hangs, do not ask it
-		// again.
+		// Brokers close idle connections, so try a new connection if renew fails. The exception is a timeout: a broker that hangs
+		// is not asked again.
 		if err := l.renew(ctx); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}

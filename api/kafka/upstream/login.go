@@ -36,7 +36,7 @@ type loginBackoff struct {
 	failures int
 	err      error
 	until    time.Time
-	tried    *credentials // the newest ones at the latest attempt; newer ones end the pause
+	tried    *credentials // the newest credentials at the latest attempt; a change of the password ends the pause
 }
 
 // backOff starts a pause if err is a LoginError, and all brokers were tried. It returns err.
@@ -109,7 +109,7 @@ func (l *link) authenticate(ctx context.Context) (time.Duration, error) {
 				return 0, loginErrorf("%s: %w", name, err)
 			}
 		}
-		if done && len(token) == 0 { // with Kerberos, the client sends the last token
+		if done && len(token) == 0 { // with Kerberos, a last token must still be sent after done is true
 			const year = 365 * 24 * time.Hour // avoids an overflow
 			return time.Duration(min(resp.SessionLifetimeMillis, year.Milliseconds())) * time.Millisecond, nil
 		}

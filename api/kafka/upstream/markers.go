@@ -160,7 +160,7 @@ func (m *Markers) node(id int32) *markerLink {
 	if n == nil {
 		n = &markerLink{max: 1}
 		n.l = m.b.expecting(id, m.b.newLink(func(ctx context.Context) (net.Conn, error) { return m.dial(ctx, id) }))
-		n.l.clientID = new(cluster.ClientID) // a sidecar must not pass the markers to its groups
+		n.l.clientID = new(cluster.ClientID) // a sidecar must forward the markers to its broker, and not apply them to its own groups
 		n.l.await = m.b.awaitCluster
 		n.l.onVersions = func(resp *kmsg.ApiVersionsResponse) {
 			if last := cluster.MaxVersion(resp, kmsg.WriteTxnMarkers); last >= 0 {

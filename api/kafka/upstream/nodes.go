@@ -170,7 +170,7 @@ func (n *Node) check(ctx context.Context, l *link) {
 		n.b.o.Log.Error().Err(err).Int32("node", n.ID).Str("broker", l.addr).Msg("kcoord forwards nothing to this address")
 	}
 	n.down = err
-	if err == nil && !reflect.DeepEqual(n.versions, l.versions) { // callers compare the pointers
+	if err == nil && !reflect.DeepEqual(n.versions, l.versions) { // keep the old pointer if nothing has changed, because callers compare pointers
 		n.versions = l.versions
 	}
 	close(n.checked)

@@ -7,8 +7,9 @@ import (
 	"net"
 )
 
-// LeadsTo reports whether a connection that this process has opened leads to its own listener at l. For a listener on a wildcard
-// address, it relies on this: if a machine connects to its own IP address, both ends of the connection have that address.
+// LeadsTo reports whether a connection that this process has opened leads to its own listener at l. A listener on a wildcard
+// address accepts all IP addresses of the machine. LeadsTo recognizes them because they are loopback addresses, or are the same
+// at both ends of the connection.
 func LeadsTo(nc net.Conn, l net.Addr) bool {
 	to, is := nc.RemoteAddr().(*net.TCPAddr)
 	from, isFrom := nc.LocalAddr().(*net.TCPAddr)

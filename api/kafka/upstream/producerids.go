@@ -26,11 +26,11 @@ type ProducerIDs struct {
 	// transactional id, so each producer id is requested with a random transactional id.
 	withTxnID bool
 
-	version atomic.Int32 // of InitProducerId
+	version atomic.Int32 // the version of InitProducerId to send
 
 	mu sync.Mutex
 	l  *link
-	// extraAfter is when extra connections may be tried again, after a broker has accepted none.
+	// extraAfter is the time from which inParallel may open extra connections again, after all of them have failed.
 	extraAfter time.Time
 }
 
@@ -40,7 +40,7 @@ const (
 	freshTime = 50 * time.Millisecond
 	// maxExtraLinks limits the extra connections of a throttled ProducerIDs.
 	maxExtraLinks = 64
-	// extraRetry is how long no extra connections are opened after none of them has returned an id.
+	// extraRetry is the pause in the use of extra connections after all of them have failed to return an id.
 	extraRetry = 10 * time.Second
 )
 
@@ -110,7 +110,7 @@ func (p *ProducerIDs) inParallel(ctx context.Context, n int) ([]txn.ProducerID, 
 		l.addr = p.l.addr
 		asking.Go(func() {
 			defer l.close()
-			extra[i], _ = p.one(ctx, l) // the error of the main link is enough
+			extra[i], _ = p.one(ctx, l) // ignore the error: inTurn below reports the failures of the main link
 		})
 	}
 	ids, err := p.inTurn(ctx, 1)

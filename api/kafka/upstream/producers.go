@@ -53,8 +53,8 @@ func (m *Markers) Survey(ctx context.Context, only txn.Topics) (marker.Survey, e
 	return s.result(resp), ctx.Err()
 }
 
-// keepPartitions reduces a response to the partitions in only. If an error hides whether a topic exists, its wanted partitions
-// are listed without a leader.
+// keepPartitions removes from a response all partitions that the argument only does not list. If an error hides whether a topic
+// exists, the wanted partitions of that topic are listed without a leader.
 func keepPartitions(resp *kmsg.MetadataResponse, only txn.Topics) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
@@ -74,7 +74,7 @@ func keepPartitions(resp *kmsg.MetadataResponse, only txn.Topics) {
 	}
 }
 
-// Producers implements marker.ProducerLister. It sums up a Survey.
+// Producers implements marker.ProducerLister. It runs a Survey, and combines the partitions of each producer into one state.
 func (m *Markers) Producers(ctx context.Context) ([]marker.ProducerState, error) {
 	s, err := m.Survey(ctx, nil)
 	var all []marker.ProducerState

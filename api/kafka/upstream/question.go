@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// maxNamed limits how many topics one request names. 20,000 names that do not exist can keep a Kafka broker busy
-	// for half a minute, because it puts them into a hash table in which similar names collide.
+	// maxNamed limits how many topics one request names. A request with 20,000 names that do not exist can keep a Kafka broker
+	// busy for half a minute, because the broker puts them into a hash table in which similar names collide.
 	maxNamed = 300
 	// maxListAge limits the age of the cached list of all topics. That list answers questions about more than maxNamed topics.
 	maxListAge = time.Second
@@ -31,9 +31,10 @@ type question struct {
 }
 
 // Ask asks the broker for topics. If it returns nil, the methods Asked and AskedID then return the topics as they were at some
-// time after Ask was called. Errors wrap ErrUnavailable.
+// time after Ask was called. For more than maxNamed topics, they may be up to maxListAge older. Errors wrap ErrUnavailable.
 //
-// Ask waits at most Options.Timeout, even if a broker hangs, because it delays later heartbeats on the same connection.
+// Ask waits at most Options.Timeout, even if a broker hangs, because a client's heartbeats wait behind the request that calls
+// Ask.
 func (t *Topics) Ask(ctx context.Context, names []string, ids [][16]byte) error {
 	return t.ask(ctx, &question{names: names, ids: ids})
 }
@@ -111,7 +112,7 @@ func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids []
 // ask asks the link's broker for topics and updates the view. It returns the topics about which the response says
 // nothing.
 func (b *Broker) ask(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
-	mayHaveOldIDs := len(ids) > 0 && !b.topics.isCurrent() // an answer by id removes no topic from the view
+	mayHaveOldIDs := len(ids) > 0 && !b.topics.isCurrent() // needs a refresh, because asking by id never removes a deleted topic from the view
 	if b.topics.stale || mayHaveOldIDs {
 		err = b.refresh(ctx, l)
 	}

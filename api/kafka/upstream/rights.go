@@ -16,7 +16,7 @@ import (
 type Right struct {
 	Operation string // as kafka-acls.sh names it
 	OnTopics  bool   // false: on the cluster
-	Without   string // the effect if it is missing
+	Without   string // what goes wrong if the account lacks the right
 }
 
 // The rights of kcoord's account.

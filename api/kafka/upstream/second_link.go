@@ -55,7 +55,7 @@ func (s *secondLink) topics(ctx context.Context, except string, names []string, 
 			return resp, nil
 		}
 		s.failedAt[addr] = time.Now()
-		if time.Until(deadline) <= 0 { // a dial can time out just before its context
+		if time.Until(deadline) <= 0 { // not ctx.Err: a dial can time out just before its context ends
 			break
 		}
 	}

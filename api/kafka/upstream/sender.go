@@ -17,10 +17,10 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// These limit the connections of a sender to one broker. A connection has one request in flight.
+// These constants limit the connections of a sender to one broker. Each connection has at most one request in flight.
 const (
 	maxLinks       = 8
-	maxCommitLinks = 64 // in addition; a commit has only one group, and waits for the broker's replicas
+	maxCommitLinks = 64 // additional links for OffsetCommit, which carries only one group and waits for the broker's replicas
 )
 
 // sender implements cluster.Sender. It opens a connection only if all others to the broker are busy.
@@ -34,7 +34,7 @@ type sender struct {
 }
 
 type pool struct {
-	asking, committing chan struct{} // have an element for each link in use
+	asking, committing chan struct{} // semaphores with one element for each link in use; committing is for OffsetCommit
 	idle               []*link
 }
 
@@ -91,7 +91,7 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	}
 	version := min(req.MaxVersion(), cluster.MaxVersion(l.versions, kmsg.Key(req.Key())))
 	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {
-		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces its own versions, and not its broker's
+		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces its own versions, so also stay within those of this node's broker
 	}
 	if version < 0 {
 		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), cluster.ErrUnsupported)
@@ -155,7 +155,7 @@ func (s *sender) put(l *link, p *pool, req kmsg.Request) {
 	}
 	if l.nc != nil {
 		p.idle = append(p.idle, l)
-	} else { // take prefers the open links, because a broker at its limit accepts no new connection
+	} else { // take uses closed links last, because a broker at its limit accepts no new connection
 		p.idle = slices.Insert(p.idle, 0, l)
 	}
 	<-p.busyWith(req)
@@ -169,7 +169,7 @@ func (s *sender) newLink(node int32) *link {
 	}
 	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
 	l.denials = nil           // callers log missing rights themselves
-	if !s.b.o.HasNoClients {  // a watch belongs to no quorum, so it is an ordinary client of a sidecar
+	if !s.b.o.HasNoClients {  // kcoord watch belongs to no quorum, so it keeps the default id and is an ordinary client of sidecars
 		l.clientID = new(cluster.ClientID)
 	}
 	return l

@@ -25,7 +25,8 @@ func (b *Broker) hasMoved(l *link) bool {
 
 // moveToBetter asks a second broker about topics, because a broker that is cut off from the cluster still answers but never
 // learns about new topics. In gateway mode, if the second broker knows more, moveToBetter switches the link to it and returns
-// true. Otherwise either broker may lag. The topics on which the two disagree are then added to the argument unknown.
+// true. In all other cases it cannot tell which broker lags, so it adds the topics on which the two disagree to the argument
+// unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
 	resp, err := b.second.topics(ctx, l.addr, names, ids)
 	if err != nil {
@@ -88,7 +89,8 @@ func (b *Broker) askEach(ctx context.Context, addrs, names []string, check func(
 	return nil
 }
 
-// absentEverywhere returns those of the names that no live broker knows. If a broker does not answer, it returns none.
+// absentEverywhere returns the topics in names that every live broker reports as unknown. If any broker fails to answer, the
+// result is empty.
 func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string {
 	left := slices.Clone(names)
 	err := b.askEach(ctx, b.liveAddresses(), names, func(resp *kmsg.MetadataResponse) error {
@@ -149,7 +151,7 @@ func (t *Topics) replacedIn(resp *kmsg.MetadataResponse) map[string][16]byte {
 	return ids
 }
 
-// hasOtherID reports whether a cached topic has the same name as this one, but a different id.
+// hasOtherID reports whether the cache has a topic with the same name as the argument, but a different id.
 //
 // REQUIRES: mu held.
 func (t *Topics) hasOtherID(topic *Topic) bool {

@@ -51,7 +51,7 @@ type Topics struct {
 	down        error // the error of the latest refresh, or nil
 	missing     map[string]*missingTopic
 	connections int     // counts the connections over which the view was refreshed
-	listing     listing // of the latest refresh
+	listing     listing // describes the response to the latest refresh
 	// refreshTook is the duration of the latest successful refresh.
 	refreshTook time.Duration
 	// catalogChanges contains the changes for the next catalog, by name. A deleted topic is the zero value.
@@ -63,8 +63,8 @@ type Topics struct {
 type missingTopic struct {
 	topic     *Topic
 	since     time.Time
-	responses int     // the number of such responses in a row
-	lastSeen  listing // of the latest refresh before the topic vanished
+	responses int     // how many complete responses in a row have lacked the topic; negative during deniedPause
+	lastSeen  listing // describes the latest refresh before the topic vanished
 }
 
 // listing describes a response about all topics.

@@ -12,13 +12,13 @@ import (
 // be trusted again. Topics.mu guards it.
 type changes struct {
 	count     uint64
-	refreshed uint64 // the count when the latest completed refresh began
+	refreshed uint64 // the value of count when the latest completed refresh began
 	byName    map[string]doubt
-	ofAll     doubt // from changes whose topics are unknown
+	ofAll     doubt // applies to all topics; set by changes whose topic names are unknown
 	// deletedAt has the ids of the topics that clients have deleted, or have tried to delete with an unknown outcome.
 	deletedAt map[[16]byte]time.Time
-	// proven maps the names of topics to deletions that the refreshes have already proven. The client that has deleted the topic
-	// may not have its response yet.
+	// proven has the topics that the refreshes have already found to be deleted, by name. A refresh can be faster than the
+	// response to the client that deleted the topic, and noteDeletion then still needs the topic's id.
 	proven map[string]provenDeletion
 }
 
@@ -47,7 +47,7 @@ func (t *Topics) SawDeletion(id [16]byte) bool {
 // REQUIRES: mu held.
 func (t *Topics) noteDeletion(name string) {
 	topic := cmp.Or(t.byName[name], t.changes.proven[name].topic)
-	if m := t.missing[name]; m != nil { // a refresh was faster than the response
+	if m := t.missing[name]; m != nil { // a refresh has hidden the topic before the response to the deletion arrived
 		topic = m.topic
 	}
 	if topic != nil {
@@ -72,7 +72,7 @@ func (d doubt) after(change uint64, deleted bool) doubt {
 
 func (c *changes) doubtsName(name string) bool { return c.latest(name) > 0 }
 
-// doubtsID reports whether a lookup by topic id must distrust the cached entry of a topic. It returns to false sooner than
+// doubtsID reports whether a lookup by topic id must distrust the cached entry of a topic. This distrust ends sooner than that of
 // doubtsName, because a name can refer to a newer topic, but an id cannot.
 func (c *changes) doubtsID(name string) bool { return c.latest(name) > c.refreshed }
 

@@ -16,7 +16,7 @@ var errUnchanged = errors.New("upstream: another broker shows the same topic ids
 // topics. And if the answer is late, it sends the same question to another live broker. That broker's answer suffices if it has
 // the same topic ids as the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
-	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // the other broker may be the one that lags
+	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // do not hedge for a missing topic: a broker that lags may still show it
 		return t.ask(ctx, &question{names: names, needsAgreement: true})
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -58,7 +58,7 @@ func (b *Broker) findChanged(ctx context.Context, l *secondLink, names []string)
 		return changed, ErrUnavailable
 	}
 	resp, err := l.topics(ctx, *current, names, nil)
-	if err != nil { // a second broker may hang, which the link skips now
+	if err != nil { // that broker may hang; the link now skips it, so the retry asks another one
 		resp, err = l.topics(ctx, *current, names, nil)
 	}
 	if err != nil {

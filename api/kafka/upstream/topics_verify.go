@@ -17,10 +17,10 @@ const verifiedFor = 20 * time.Millisecond
 
 // verification is the state of Verify. Topics.mu guards it.
 type verification struct {
-	askedAt     map[string]time.Time // by name; each refresh clears it
+	askedAt     map[string]time.Time // when the latest successful request for each topic name began; each refresh clears the map
 	silentSince time.Time            // the first timeout since the latest answer, or zero
 	timedOutAt  time.Time            // the latest timeout
-	isSuspended bool                 // the brokers hang, so Verify does not ask before their next answer
+	isSuspended bool                 // the brokers hang, so Verify fails at once until a broker answers again
 }
 
 var errSilent = fmt.Errorf("%w: the latest question has got no answer", ErrUnavailable)
@@ -43,7 +43,7 @@ func (t *Topics) verify(ctx context.Context, names []string) error {
 		if t.deletingAmong(names).names == nil {
 			err = t.askUnverified(ctx, names)
 		}
-		if isFirst && err != nil && !mayEndSoon(err) && ctx.Err() != nil { // later attempts have only the rest of the time
+		if isFirst && err != nil && !mayEndSoon(err) && ctx.Err() != nil { // only the first attempt has the full time, so only its timeout shows that brokers hang
 			t.noteSilence()
 		}
 		if !mayEndSoon(err) || wait.Sleep(ctx, verifiedFor) != nil {

@@ -62,7 +62,7 @@ func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (re
 	for _, name := range absent {
 		t.hide(name)
 	}
-	if t.down == nil { // the question may have timed out, and the next refresh may be far away
+	if t.down == nil { // the broker has answered, perhaps after Verify timed out; resume Verify without waiting for a refresh
 		t.verification.isSuspended = false
 	}
 	return replaced

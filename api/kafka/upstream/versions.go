@@ -30,7 +30,7 @@ var allVersions = []int16{4, 3, 0}
 // some other services close the connection. The links to a cluster share one fallback. A nil fallback never falls back.
 type fallback struct {
 	mu         sync.Mutex
-	tolerated  []int16 // the end of allVersions
+	tolerated  []int16 // the versions that the cluster tolerates: a suffix of allVersions
 	until      time.Time
 	answeredAt time.Time // when a broker last answered the newest version
 }

@@ -1,9 +1,9 @@
 package wire
 
 const (
-	// freeBuffer is the largest read buffer that does not count against Reader.Memory.
+	// freeBuffer is the size up to which a read buffer does not count against Reader.Memory.
 	freeBuffer = 2 << 20
-	// MaxBufferMemory is how many bytes the larger read buffers of all connections may take together.
+	// MaxBufferMemory limits the total size of all connections' read buffers that are larger than freeBuffer.
 	MaxBufferMemory = 512 << 20
 )
 

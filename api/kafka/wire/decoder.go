@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/codec/recordbin"
 )
 
-// Kafka 4.4.0 closes the connection after a request with longer arrays or more tagged fields
+// These are the limits of Kafka 4.4.0, which closes the connection after a request that exceeds them
 // (MessageUtil.MAX_ARRAY_LENGTH and MAX_TAGGED_FIELD_COUNT).
 const (
 	MaxArrayLen     = 1_000_000

@@ -67,7 +67,7 @@ func (r *Reader) fill(n int) error {
 	return err
 }
 
-// read waits for the source. It returns either bytes or an error.
+// read waits until Src has bytes, and reads them into b. It returns either bytes or an error.
 func (r *Reader) read(b []byte) (int, error) {
 	got, err := r.in.Read(r.source(), b)
 	if got == 0 {
@@ -77,7 +77,7 @@ func (r *Reader) read(b []byte) (int, error) {
 	return got, nil
 }
 
-// source returns Src, or its bare socket.
+// source returns the socket behind Src if Src is a plaintext connection, and otherwise Src itself.
 func (r *Reader) source() io.Reader {
 	if socket := bareSocket(r.Src); socket != nil {
 		return socket

@@ -61,7 +61,7 @@ func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
 			return n, writeError(err)
 		}
 	}
-	first := shortBuffers.Get().(*[shortCopy]byte) // a silent source must not occupy a large buffer
+	first := shortBuffers.Get().(*[shortCopy]byte) // wait with a small buffer, so that an idle source does not occupy a large one
 	defer shortBuffers.Put(first)
 	got, err := r.read(first[:min(n, shortCopy)])
 	if err != nil {

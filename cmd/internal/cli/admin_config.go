@@ -31,7 +31,7 @@ func (a *AdminFlags) readConfig() error {
 	if err != nil {
 		return usererror.Mark(err)
 	}
-	if _, port, _ := net.SplitHostPort(c.Admin); port == "" || port == "0" { // the default address may be another kcoord's
+	if _, port, _ := net.SplitHostPort(c.Admin); port == "" || port == "0" { // do not fall back to the default address, where another kcoord may listen
 		return usererror.Errorf("%s does not set admin to a fixed address: set it there, or name the address with --admin", a.Config)
 	}
 	PrintWarnings(c.Warnings)
@@ -59,7 +59,7 @@ func trustOwnCertificate(c *tls.Config, server ssl.Settings) {
 	c.InsecureSkipVerify = true // VerifyConnection replaces Go's checks
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if !state.PeerCertificates[0].Equal(stores.Certificate()) {
-			return errors.New("x509: it is not the certificate in admin.ssl.keystore.*") // see handshakeError
+			return errors.New("x509: it is not the certificate in admin.ssl.keystore.*") // handshakeError looks for the prefix "x509: "
 		}
 		return nil
 	}

@@ -152,7 +152,7 @@ func (a *AdminFlags) ConvertError(err error) error {
 	}
 	message := errors.New(s.Message())
 	switch s.Code() {
-	case codes.Unavailable: // in the cases below, the message comes from gRPC; otherwise it comes from kcoord
+	case codes.Unavailable: // gRPC wrote the message if it matches a pattern below; otherwise kcoord wrote it
 		if silentServer.MatchString(s.Message()) {
 			return fmt.Errorf("%s accepts connections but does not respond: check that kcoord listens there, and that it is not frozen or overloaded", a.Admin)
 		}

@@ -81,7 +81,8 @@ func (b Brokers) Connect(ctx context.Context) (*upstream.Conn, error) {
 	return nil, JoinErrors(errs)
 }
 
-// AreFolders reports whether the sources are the folders of brokers. Otherwise they are lists of addresses, or there are none.
+// AreFolders reports whether the sources are the folders of brokers. It returns false if they are lists of addresses, or if
+// sources is empty.
 func AreFolders(sources []string) (bool, error) {
 	isAddress := func(source string) bool {
 		_, ok := splitAddresses(source)

@@ -51,7 +51,7 @@ func (r *restoreCommand) restoreFile(ctx context.Context, c config.Config) (d su
 	if err := datafolder.CheckUnused(c.Data); err != nil {
 		return d, nil, err
 	}
-	if r.size() > 0 { // a stream is verified while it is staged
+	if r.size() > 0 { // verify a file first; a stream can be read only once, so it is verified during the restore
 		if d, err = r.verify(ctx); err != nil {
 			return d, nil, err
 		}
@@ -65,7 +65,7 @@ func (r *restoreCommand) restoreFile(ctx context.Context, c config.Config) (d su
 
 func (r *restoreCommand) restoreSnapshot(_ context.Context, c config.Config) (d summary, m *datafolder.Membership, err error) {
 	node := int32(c.Quorum.NodeID)
-	if !datafolder.IsFormatted(c.Data) || datafolder.CheckUnused(c.Data) == nil { // otherwise the folder has the id
+	if !datafolder.IsFormatted(c.Data) || datafolder.CheckUnused(c.Data) == nil { // a folder that is in use already stores its node id
 		if node, err = restoredNode(c); err != nil {
 			return d, nil, err
 		}
@@ -91,5 +91,5 @@ func restoredNode(c config.Config) (int32, error) {
 	case c.NodeID < 0:
 		return 0, usererror.Errorf("quorum.listen is set: set the id of this node with --set quorum.node.id=NUMBER")
 	}
-	return int32(c.NodeID), nil // as in kcoord storage format
+	return int32(c.NodeID), nil // fall back to node.id, as kcoord storage format does
 }

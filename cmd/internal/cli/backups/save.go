@@ -99,7 +99,7 @@ func (s *saveCommand) download(ctx context.Context, w io.Writer) (d summary, err
 // backupStream reads the bytes in the responses of SaveBackup, and shows the progress.
 type backupStream struct {
 	responses adminpb.Backups_SaveBackupClient
-	silence   *time.Timer // runs while a response is awaited
+	silence   *time.Timer // limits the wait for each response
 	bar       *cli.ProgressBar
 	unread    []byte
 	size      int64

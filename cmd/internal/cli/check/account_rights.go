@@ -14,7 +14,7 @@ import (
 // resource is what a right applies to.
 type resource struct {
 	name  string // such as "all topics"
-	flags string // that select it in kafka-acls.sh
+	flags string // the flags of kafka-acls.sh that select the resource
 }
 
 var (
@@ -28,8 +28,8 @@ var (
 type accountRight struct {
 	operation string // as kafka-acls.sh names it
 	on        resource
-	level     Level  // if it is missing
-	without   string // continues "so"
+	level     Level  // the level of the finding if the right is missing
+	without   string // what goes wrong without the right; completes "kcoord's account lacks ..., so"
 	cover     func(*checker) (Coverage, error)
 	// describe is the Describe right that this right implies. An ACL can still deny Describe, and a denial wins.
 	describe *Scope

@@ -17,7 +17,7 @@ import (
 type Scope struct {
 	Noun      string // such as "topics"
 	right     access.Right
-	unneeded  access.Right // another right, which this scope does not need
+	unneeded  access.Right // a right that the principal should not need; looksOpen tests it
 	resource  kmsg.ACLResourceType
 	operation kmsg.ACLOperation
 }
@@ -33,8 +33,8 @@ var (
 	describeTxns   = Scope{"transactional ids", access.TxnDescribe, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationDescribe}
 )
 
-// Coverage shows on which topics, groups or transactional ids a principal has a right. The broker hides the others without an
-// error.
+// Coverage shows on which topics, groups or transactional ids a principal has a right. The broker leaves all other resources out
+// of its lists, without an error.
 type Coverage struct {
 	// HasDefault is true if the principal has the right on a resource that has no ACLs of its own. If it is false, the other
 	// fields are empty, and adding an ACL on all resources locks nobody out.
@@ -78,8 +78,8 @@ func NameExceptions(all []Exception) string {
 // randomName returns a random resource name, so that only a wildcard ACL matches it.
 func randomName() string { return rand.Text() + "-kcoord-check" }
 
-// Cover finds out on which resources a connection has a right. It takes from the ACLs only the names to test, and lets the broker
-// decide for each name. So Cover also works with super users and custom authorizers.
+// Cover finds out on which resources a connection has a right. It reads the ACLs only to learn which names to test, and then lets
+// the broker decide for each name. So Cover also works with super users and custom authorizers.
 func Cover(b access.Broker, s Scope) (Coverage, error) {
 	c, err := s.cover(b)
 	if c.HidesACLs {

@@ -33,7 +33,7 @@ func (c *checker) settings(ctx context.Context) {
 	}
 	values := valuesOf(of)
 	for _, e := range of.Configs {
-		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka hides the values of its plugins' settings
+		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka may hide this plugin setting, so only "false" rules it out
 			c.mayAllowEveryone = e.MaybeValue() != "false"
 		}
 	}
@@ -43,7 +43,7 @@ func (c *checker) settings(ctx context.Context) {
 	c.protocolVersion(values)
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
 	switch v, has := values[verificationKey]; {
-	case c.layout == coordinatorBrokers: // it has a check for all brokers
+	case c.layout == coordinatorBrokers: // checker.verification checks the setting on all brokers
 	case !has:
 		c.add(OK, "The broker does not verify the partitions of transactions (Kafka before 3.6).")
 	case v == "false":
@@ -89,7 +89,7 @@ func (c *checker) differences(ctx context.Context, own map[string]string) {
 	differences := c.config.Differences(brokers)
 	for _, d := range differences {
 		switch {
-		case d.Key == shardsKey && own[shardsKey] != strconv.Itoa(c.config.Shards): // it has its own warning
+		case d.Key == shardsKey && own[shardsKey] != strconv.Itoa(c.config.Shards): // a wrong number of shards has its own warning
 		case d.IsStricter:
 			c.add(Warn, "%s.", d.Text)
 		default:

@@ -70,7 +70,7 @@ func (c *checker) clientCertificates(ctx context.Context, l config.Listener, add
 		c.add(Fail, "%v.", err)
 		return
 	}
-	if c.hasUnmovedListener { // only the move lets the broker trust the issuer
+	if c.hasUnmovedListener { // the broker trusts the issuer only after its listener has moved to the upstream address
 		return
 	}
 	a.TLS = func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {

@@ -48,7 +48,7 @@ func isFailure(f Finding) bool { return f.Level == Fail }
 // checker collects findings.
 type checker struct {
 	config  config.Config
-	cluster string // of the data folder
+	cluster string // the id of the cluster that the data folder belongs to, or empty
 	found   []Finding
 	started time.Time
 
@@ -63,12 +63,12 @@ type checker struct {
 	client        *kgo.Client
 	admin         *kadm.Client // wraps client
 	node          int32        // the broker whose settings are checked
-	principal     string       // of kcoord's account; empty if it is unknown
+	principal     string       // the principal of kcoord's account; empty if it is unknown
 	hasAuthorizer bool
 	// mayAllowEveryone is false if the broker's settings rule out allow.everyone.if.no.acl.found=true.
 	mayAllowEveryone bool
 
-	fronts []front // the listeners of a sidecar at whose upstream the check could log in
+	fronts []front // the sidecar's listeners, except those whose upstream the check could not log in to
 	layout layout
 }
 

@@ -8,7 +8,7 @@ import (
 // groups says which of the broker's groups can move to kcoord.
 func (c *checker) groups(ctx context.Context) {
 	if allowed, err := c.mayDescribeCluster(); err == nil && !allowed {
-		return // rights reports it
+		return // checker.rights reports the missing right
 	}
 	listed, err := c.admin.ListGroups(ctx)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// listenerAt returns the listener of this sidecar that has an advertised address.
+// listenerAt returns the listener of this sidecar that is advertised at the given address.
 func (c *checker) listenerAt(address string) (config.Listener, bool) {
 	for _, l := range c.config.Listeners {
 		if advertisedBy(l) == address {
@@ -135,7 +135,7 @@ func (b *broker) advertising(name, address string) string {
 // interBrokerSecurity checks that the other brokers can log in through a listener of this sidecar, and keep their own identities
 // when they do.
 func (c *checker) interBrokerSecurity(s *survey, l config.Listener, name string) {
-	peer := s.own // the data brokers' settings count, because they open the connections
+	peer := s.own // prefer a data broker's settings, because the data brokers open the connections
 	if data := s.brokers.where(isDataBroker).where(hasSettings); data != nil {
 		peer = data[0]
 	}
@@ -155,7 +155,7 @@ func (c *checker) interBrokerSecurity(s *survey, l config.Listener, name string)
 	}
 	stores, err := ssl.Open(l.SSL)
 	if err != nil {
-		return // keystores reports it
+		return // checker.keystores reports this error
 	}
 	host, _, _ := net.SplitHostPort(advertisedBy(l))
 	if peer.settings["ssl.endpoint.identification.algorithm"] != "" && stores.Certificate().VerifyHostname(host) != nil {

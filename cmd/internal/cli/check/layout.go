@@ -9,9 +9,9 @@ import (
 type layout int
 
 const (
-	eachBroker         layout = iota // also a gateway, because all clients pass through kcoord
-	coordinatorBrokers               // see package sidecars
-	undecided                        // the set-up is unfinished, and could become either
+	eachBroker         layout = iota // each broker has a sidecar; also used for a gateway, because all clients pass through kcoord
+	coordinatorBrokers               // only the coordinator brokers have a sidecar; see package sidecars
+	undecided                        // the set-up is unfinished, and could become either of the other two layouts
 )
 
 const twoLayouts = "kcoord cannot tell which of two layouts you want. " +
@@ -92,9 +92,12 @@ func (c *checker) servesBrokers(own *broker) bool {
 }
 
 // hasCoordinatorBrokers reports whether the cluster has a few dedicated coordinator brokers, or is being set up that way. No
-// setting says so, so the function looks for signs. It requires two signs, because a cluster in which all brokers are getting a
-// sidecar can show any single one. At least one sign must be strong, because a broker with Kafka's defaults shows both weak
-// signs. The exception is an empty cluster, which can show only the weak signs.
+// setting says so, so the function looks for signs. Strong signs are the placement of partitions and a cordon. Weak signs are a
+// sidecar on the inter-broker listener, and the verification of transactions being on.
+//
+// It requires two signs, because a cluster in which all brokers are getting a sidecar can show any single one. At least one sign
+// must be strong, because a broker with Kafka's defaults shows both weak signs. In a cluster without partitions, the two weak
+// signs suffice, because there is no placement to judge.
 func (c *checker) hasCoordinatorBrokers(s *survey) bool {
 	with, others := s.brokers.where(hasSidecar), s.brokers.except(hasSidecar)
 	hasOtherWithoutReplica := others.except(hasInternalReplica) != nil

@@ -129,7 +129,7 @@ func (c *checker) requestQuota(quotas kadm.DescribedClientQuotas) {
 	const key = "request_percentage"
 	name := strings.TrimPrefix(cmp.Or(c.principal, "ANONYMOUS"), "User:")
 	user, anyUser, client, anyClient := "user="+name, "user="+defaultEntity, "client-id="+ownClientID, "client-id="+defaultEntity
-	// The first quota in Kafka's order applies.
+	// The entities are in Kafka's order of precedence. The first one that has a quota applies.
 	for _, entity := range []string{
 		client + "," + user, anyClient + "," + user, user, client + "," + anyUser, anyClient + "," + anyUser, anyUser, client, anyClient,
 	} {

@@ -69,10 +69,10 @@ func probe(ctx context.Context, address string, u config.Upstream) answer {
 	return answer{instance: r.Instance, lacksLeader: r.LacksLeader, err: err}
 }
 
-// listener checks the brokers' listener behind one of kcoord's.
+// listener checks the brokers' listener that is the upstream of kcoord's listener l.
 func (c *checker) listener(ctx context.Context, l config.Listener) {
 	refusal := Fail
-	if l.GatewayListen.Empty() { // a sidecar logs in only at the account's listener
+	if l.GatewayListen.Empty() { // a sidecar needs a login only at its account's listener, so a refusal is only a warning
 		refusal = Warn
 	}
 	conn, a := c.logIn(ctx, l.Upstream, refusal)
@@ -126,7 +126,7 @@ func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []k
 		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
 		return
 	}
-	if leavesNewNames(c.config) { // kcoord starts before its broker advertises it
+	if leavesNewNames(c.config) { // during a roll-out, kcoord starts before its broker advertises kcoord's address
 		c.add(Warn, "No broker advertises kcoord's address yet, so clients still bypass kcoord. When kcoord runs, put %s into advertised.listeners of the broker behind it, and restart that broker.", advertisedBy(l))
 		return
 	}

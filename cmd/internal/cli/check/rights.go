@@ -45,7 +45,7 @@ func (c *checker) rights(ctx context.Context) {
 	}
 }
 
-// right reports where the account lacks a right.
+// right tests one right of kcoord's account, and adds findings for the resources on which it is missing.
 func (c *checker) right(r accountRight) Coverage {
 	has, err := r.cover(c)
 	switch {
@@ -157,8 +157,8 @@ func (c *checker) mayWriteMarkers() (bool, error) {
 	if allowed, err := access.Allowed(c.conn, access.ClusterAction, access.Cluster); allowed || err != nil {
 		return allowed, err
 	}
-	// Newer brokers also accept markers from an account with the right Alter. A test request is the last resort, because the
-	// broker logs its denial as an error.
+	// Newer brokers also accept markers from an account with the right Alter, so try an actual WriteTxnMarkers request. This is
+	// the last resort, because the broker logs its denial as an error.
 	resp, err := c.conn.Ask(&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "kcoord-check", Partitions: []int32{math.MaxInt32}}},
 	}}})

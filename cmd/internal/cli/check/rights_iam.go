@@ -26,7 +26,8 @@ var iamActions = []struct {
 
 const noIAMAction = "kcoord knows no IAM action for this right."
 
-// iamAdvice says how an account of Amazon MSK gets a right. MSK ignores ACLs for it. The arguments are those of addGrant.
+// iamAdvice says how to grant a right to an IAM account of Amazon MSK, for which MSK ignores ACLs. The arguments are those of
+// addGrant.
 func iamAdvice(operation, resource string) string {
 	if operation == "ClusterAction" { // see KIP-1037
 		return noIAMAction + " Kafka 3.8 and later also accept Alter, so kafka-cluster:AlterCluster with kafka-cluster:DescribeCluster may work. " +

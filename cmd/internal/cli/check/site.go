@@ -87,7 +87,8 @@ func (site *Site) UseAccount(conn *upstream.Conn, a upstream.Account) error {
 	return nil
 }
 
-// CoordinatorBrokers returns the goal that puts the topics on the coordinator brokers. It fails unless their sidecars are ready.
+// CoordinatorBrokers returns the placement goal that puts the two internal topics on the coordinator brokers. It fails unless
+// their sidecars are ready.
 func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error) {
 	c, s := site.c, site.s
 	if s.brokers.except(hasSidecar) == nil || !s.brokers.any(isDataBroker) && !c.hasCoordinatorBrokers(s) {
@@ -102,7 +103,7 @@ func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error
 	return g, nil
 }
 
-// DataBrokers returns the goal that puts the topics on the data brokers that accept partitions.
+// DataBrokers returns the placement goal that puts the two internal topics on the data brokers that are not cordoned.
 func (site *Site) DataBrokers() (placement.Goal, error) {
 	others := site.s.brokers.except(hasSidecar)
 	targets, absent := others.where(isDataBroker).except(isCordoned), others.except(isDataBroker).where(hasUserPartitions)

@@ -25,7 +25,7 @@ type front struct {
 	brokers []kmsg.MetadataResponseBroker
 }
 
-// own returns the broker that advertises the listener.
+// own returns the id of the broker that advertises the address of this sidecar's listener.
 func (f front) own() (id int32, ok bool) {
 	i := slices.IndexFunc(f.brokers, func(b kmsg.MetadataResponseBroker) bool { return addressOf(b) == advertisedBy(f.Listener) })
 	if i < 0 {
@@ -36,8 +36,8 @@ func (f front) own() (id int32, ok bool) {
 
 // survey holds the facts that show which brokers need a sidecar.
 type survey struct {
-	own      *broker // behind this sidecar
-	brokers  brokers // sorted; also those that are down, if they have a replica
+	own      *broker // the broker behind this sidecar
+	brokers  brokers // sorted by id; includes brokers that are down, if they have a replica
 	topics   []internalTopic
 	unlisted []int32 // see unlistedBrokers
 	// topicsErr tells why the brokers' userTopics are unknown, or is nil.
@@ -58,7 +58,7 @@ type broker struct {
 	id                 int32
 	host               string // empty if the broker is down
 	isOwn              bool
-	answer             answer            // at its advertised addresses
+	answer             answer            // who responds at the broker's advertised addresses
 	settings           map[string]string // nil if they cannot be read
 	hasInternalReplica bool
 	userTopics         []string // sorted
@@ -84,7 +84,7 @@ type brokers []*broker
 
 func (all brokers) any(holds func(*broker) bool) bool { return slices.ContainsFunc(all, holds) }
 
-// where returns nil if no broker matches.
+// where returns the brokers for which holds is true, or nil if there are none.
 func (all brokers) where(holds func(*broker) bool) (found brokers) {
 	for _, b := range all {
 		if holds(b) {
@@ -158,7 +158,7 @@ func (c *checker) survey(ctx context.Context) *survey {
 	return s
 }
 
-// probeAll returns an answer for each broker.
+// probeAll finds out who responds at each broker's advertised address. The answers have the order of f.brokers.
 func (f front) probeAll(ctx context.Context) []answer {
 	answers := make([]answer, len(f.brokers))
 	var probes sync.WaitGroup
@@ -221,8 +221,8 @@ func (c *checker) readInternalTopic(name string) internalTopic {
 	return t
 }
 
-// metadata requests the Metadata of some topics, or of all topics if topics is nil. Version 4 is the first that need not
-// auto-create the topics, and version 6 is the first with LISTENER_NOT_FOUND.
+// metadata requests the Metadata of some topics, or of all topics if topics is nil. It uses a version from 4 to 6. Version 4 is
+// the first that can turn off the auto-creation of topics, and version 6 is the first with LISTENER_NOT_FOUND.
 func (c *checker) metadata(topics []kmsg.MetadataRequestTopic) (*kmsg.MetadataResponse, error) {
 	version := min(max(cluster.MaxVersion(c.conn.Versions, kmsg.Metadata), 4), 6)
 	resp, err := c.conn.Ask(&kmsg.MetadataRequest{Version: version, Topics: topics})
