@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	itemsPerCall = 100 // for each call in flight; so a command with few groups is sequential
+	itemsPerCall = 100 // Each runs one concurrent call per this many items, so a command with few groups is sequential
 	maxInFlight  = 64
-	smallPlan    = 8 << 10 // bytes
+	smallPlan    = 8 << 10 // in bytes; a larger plan is sent alone
 )
 
 // Each calls call for each item, and passes the outcomes to use in the order of the items. With many items, several calls are in

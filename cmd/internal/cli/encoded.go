@@ -11,12 +11,13 @@ import (
 // PercentEncoded is the flag that shell.Command adds to a command whose values it has encoded.
 type PercentEncoded bool
 
-// AfterApply decodes the values on the command line. They are parsed by then, so none can turn into a flag.
+// AfterApply decodes the percent-encoded values on the command line. It runs after parsing, so a decoded value cannot be mistaken
+// for a flag.
 func (isSet PercentEncoded) AfterApply(c *kong.Context) error {
 	if !isSet {
 		return nil
 	}
-	values := map[*kong.Value]bool{} // the path has a repeated flag several times
+	values := map[*kong.Value]bool{} // a set, because c.Path lists a repeated flag several times
 	for _, p := range c.Path {
 		if p.Flag != nil {
 			values[p.Flag.Value] = true

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	mostSimilar = 10  // more similar warnings become one line
-	mostNamed   = 100 // groups in that line
+	mostSimilar = 10  // if more warnings than this are similar, they are merged into one line
+	mostNamed   = 100 // the maximum number of groups that a merged line names
 )
 
 // details matches the parts in which similar warnings differ: quoted names, numbers and durations.

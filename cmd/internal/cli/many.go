@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// NewCommand returns a new random id for a command that changes several groups, together with their number. All calls of the
-// command carry it.
+// NewCommand returns a new random id for a command that changes several groups, together with the number of these groups. The
+// command sends the result with each of its calls.
 func NewCommand(groups int) *adminpb.Command {
 	return &adminpb.Command{Id: 1 + rand.Int64N(math.MaxInt64), Groups: int32(groups)}
 }
@@ -29,7 +29,7 @@ type groupRequest interface {
 // ChangeEach calls change for each item, and shows the progress. It continues if one item fails, but stops after an interrupt or
 // if kcoord no longer answers. It passes each outcome to the function use, and returns an error if it has not tried all items.
 func ChangeEach[Item groupRequest](ctx context.Context, step string, items []Item, change func(context.Context, Item) (mirrorProblem string, _ error), use func(Item, error)) error {
-	const mostUnavailable = 100 // in a row; each may have waited for a broker
+	const mostUnavailable = 100 // stop after this many Unavailable errors in a row, because each call may have waited for a broker
 	type outcome struct {
 		mirrorProblem string
 		err           error

@@ -18,7 +18,7 @@ import (
 const (
 	suggestionTimeout = 5 * time.Second
 	maxSuggestions    = 3
-	maxDeletedGroups  = 1000 // among the candidates
+	maxDeletedGroups  = 1000 // how many deleted groups are considered for a suggestion
 )
 
 // unknownGroup matches the messages about a group that may not exist, up to its quoted id. Many of these messages come from the

@@ -156,7 +156,7 @@ func writeJSON(b *bytes.Buffer, n *yaml.Node) {
 			if i > 0 {
 				b.WriteByte(',')
 			}
-			writeString(b, n.Content[i].Value) // even a number
+			writeString(b, n.Content[i].Value) // a JSON key must be a string, even if it is a number
 			b.WriteByte(':')
 			writeJSON(b, n.Content[i+1])
 		}

@@ -70,7 +70,7 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 		return errEmptyPlan
 	}
 	for _, c := range plan.GetChanges() {
-		c.Note = "" // the logs may have changed since
+		c.Note = "" // the saved note is stale if the partition's log has changed since the plan was made
 	}
 	var resp *adminpb.CheckOffsetsResponse
 	err := a.StreamAPI(ctx, func(ctx context.Context, api API) (err error) {
@@ -86,7 +86,7 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	if resp.GetIsNew() && plan.Reason == nil { // a restore brings back a group on purpose
 		plan.CreatesGroup = new(true)
 	}
-	warnings := resp.GetWarnings() // lets the collector free the notes' map
+	warnings := resp.GetWarnings() // the last use of resp, so that its notes can be garbage collected
 	if err := PrintPlan(a, plan); err != nil {
 		return err
 	}
@@ -95,8 +95,9 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	return applyChecked(ctx, a, f, plan)
 }
 
-// Check calls CheckOffsets. A read-only API may refuse to check a large plan. Check then returns no error, because ApplyOffsets
-// makes the same checks later. If warns is set, the response then has a warning that the plan was not checked.
+// Check calls CheckOffsets. If a read-only API refuses to check the plan because of its size, Check returns no error, because
+// ApplyOffsets makes the same checks later. In that case the response warns that the plan was not checked, but only if the
+// argument warns is set.
 func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns bool) (*adminpb.CheckOffsetsResponse, error) {
 	if proto.Size(req) > admin.MaxMessage {
 		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
@@ -132,7 +133,7 @@ func applyChecked(ctx context.Context, a *AdminFlags, f *ChangeFlags, plans ...*
 	return ApplyPlans(ctx, a, plans, a.PrintNote)
 }
 
-// describePlans returns the words with which the user confirms plans.
+// describePlans returns the text of the question that asks the user to confirm plans, such as "apply the plan".
 func describePlans(plans []*adminpb.OffsetsPlan) string {
 	change := "apply the plan"
 	if len(plans) > 1 {

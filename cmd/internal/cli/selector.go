@@ -29,7 +29,7 @@ type Selector struct {
 func NewSelector(patterns []string) (*Selector, error) {
 	s := &Selector{patterns: patterns}
 	for _, pattern := range patterns {
-		if pattern == "" { // probably an unset variable, and listings would take it for all names
+		if pattern == "" { // probably an unset shell variable; a list request would treat it as matching all names
 			return nil, usererror.Errorf("the pattern is empty: give a regular expression, such as 'test-.*', or '.*' for all names")
 		}
 		re, err := topicregex.Compile(pattern)
@@ -44,7 +44,8 @@ func NewSelector(patterns []string) (*Selector, error) {
 // ListPattern returns one pattern for a list request. It matches all selected names, and may match more.
 func (s *Selector) ListPattern() string {
 	union := "(?:" + strings.Join(s.patterns, ")|(?:") + ")"
-	// \Q without \E would also quote the patterns after it.
+	// Return "", which matches all names, if the patterns cannot be joined. For example, a \Q without \E would also quote the
+	// patterns after it.
 	if _, err := topicregex.Compile(union); err != nil || strings.Contains(union, `\Q`) {
 		return ""
 	}

@@ -22,8 +22,9 @@ type limit struct {
 	// unknown is the value that kcoord uses until a broker has answered. It is empty if the default cannot harm a client
 	// meanwhile.
 	unknown string
-	// whileUnknown is set only for a retention time. For such a setting, kcoord keeps using limit.unknown until all brokers have
-	// shown their own value. whileUnknown describes the effect of that to the user.
+	// whileUnknown is set only for retention times, such as offsets.retention.minutes. For these, kcoord keeps using the value in
+	// the field unknown until all brokers have reported their own value. whileUnknown is a text that tells the user the effect of
+	// this.
 	whileUnknown string
 }
 
@@ -35,7 +36,7 @@ func lower(unknown string) limit {
 	return limit{direction: "lower", unknown: unknown, exceeds: func(a, b string) bool { return numberOrZero(a) < numberOrZero(b) }}
 }
 
-// highest is the largest value of a broker's setting of Kafka's type int.
+// highest is the largest value that a broker's setting of type int can have.
 const highest = "2147483647"
 
 func retention(whileUnknown string) limit {
@@ -44,7 +45,7 @@ func retention(whileUnknown string) limit {
 	return l
 }
 
-// higherOrNone is for settings in which a negative number means no limit.
+// higherOrNone returns the limit for a setting in which higher values are more generous, and a negative number means unlimited.
 func higherOrNone() limit {
 	size := func(value string) int64 {
 		if n := numberOrZero(value); n >= 0 {
@@ -100,7 +101,8 @@ type Brokers struct {
 // BatchBytesKey is the setting of a broker that gives its topics their default for max.message.bytes.
 const BatchBytesKey = "message.max.bytes"
 
-// groupBatchBytes returns the brokers' limit for the records of a group, or 0 if they do not show it.
+// groupBatchBytes returns the brokers' size limit for a batch in __consumer_offsets, or 0 if they do not show it. Until the first
+// broker has answered, it returns math.MaxInt32.
 func (b Brokers) groupBatchBytes() (most int) {
 	if b.IsPending && len(b.Values) == 0 {
 		most = math.MaxInt32
@@ -154,7 +156,7 @@ func (k *Key) canFollow() bool {
 	return k.limit.direction != "" && (k.limit.exceeds(highest, k.Default) || k.limit.exceeds("0", k.Default))
 }
 
-// following returns the setting that is in effect for a key.
+// following returns the setting that is in effect for a key, which may be a broker's value: see Follow.
 func (c Config) following(k *Key, b Brokers) Setting {
 	s := c.setting(k.Name)
 	if _, isSet := c.settings[k.Name]; isSet || k.limit.direction == "" {

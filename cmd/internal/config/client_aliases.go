@@ -56,7 +56,7 @@ func meaningOf(name string) clientAlias {
 // javaValue translates the values that only librdkafka knows.
 func (a clientAlias) javaValue(value string) string {
 	switch word := strings.TrimSpace(value); {
-	case strings.HasSuffix(a.name, ".ca.location") && word == "probe", // the system's authorities
+	case strings.HasSuffix(a.name, ".ca.location") && word == "probe", // librdkafka's "probe" means the system's certificate authorities
 		a.key == "ssl.endpoint.identification.algorithm" && strings.EqualFold(word, "none"):
 		return ""
 	case a.key == serversKey:

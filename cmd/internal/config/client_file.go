@@ -19,9 +19,9 @@ const accountPrefix = "upstream."
 // clientFile is the properties file of a Kafka client, for Java or for librdkafka. The zero value stands for no file.
 type clientFile struct {
 	name     string
-	entries  []Setting       // with the file's keys
+	entries  []Setting       // all entries, with their keys as the file spells them
 	isSet    map[string]bool // Java's keys that have a value, here or in another source
-	used     []Setting       // with kcoord's keys
+	used     []Setting       // the entries that take effect, with kcoord's keys
 	account  Upstream
 	warnings []string
 }
@@ -55,7 +55,8 @@ func accountKeysIn(settings []Setting) map[string]bool {
 }
 
 // readClientFile reads the properties file of a Kafka client. Like Kafka's tools, it does not check the keys that the security
-// protocol does not use. The file's librdkafka keys and broker addresses apply only if the same setting is not in isSetElsewhere.
+// protocol does not use. isSetElsewhere holds the keys that other sources set. These keys override the file's librdkafka keys and
+// its broker addresses.
 func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, err error) {
 	f = clientFile{name: name, isSet: maps.Clone(isSetElsewhere), account: Upstream{Protocol: Plaintext}}
 	f.entries, err = textReader{}.readProperties(name, os.Environ(), func(key string) bool { return meaningOf(key).key != "" })

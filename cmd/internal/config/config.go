@@ -31,7 +31,7 @@ type Config struct {
 	GatewayListen    Ports // a port for each broker of the cluster; empty for a sidecar
 	GatewayAdvertise Ports // addresses that clients get for the brokers; by default those of GatewayListen
 
-	TakesPort  bool   // a sidecar holds the ports of its listeners only while the broker listens at their upstreams
+	TakesPort  bool   // a sidecar holds its listeners' ports only while the broker listens at their upstream addresses
 	BrokerUser string // the name or number of the user that a sidecar's broker runs as; "" if not set
 
 	// Listeners is empty only if WatchesOnly is set. The fields Listen, Advertise and the gateway's ports above describe the
@@ -40,7 +40,7 @@ type Config struct {
 	Account   Upstream // the keys upstream.* without a listener's prefix
 
 	Authorize             bool          // the broker is asked for the rights of clients
-	AllowFor, DenyFor     time.Duration // how long its answers are cached
+	AllowFor, DenyFor     time.Duration // how long the broker's answers about rights are cached
 	AuthenticationTimeout time.Duration
 	MaxSASLBytes          int // the largest request before a client has logged in
 
@@ -64,10 +64,10 @@ type Config struct {
 
 	NodeID               int // the broker's node id; -1 if not set
 	Shards               int // partitions of __consumer_offsets
-	IdleMemory           int // bytes; 0 follows the memory of the process
+	IdleMemory           int // bytes for idle groups and transactional ids; 0 means a quarter of the memory that the process may use
 	MaxRequestBytes      int
 	MaxIdle              time.Duration // negative: no limit
-	BrokerMaxIdle        time.Duration // set by Follow; 0: unknown
+	BrokerMaxIdle        time.Duration // the lowest connections.max.idle.ms of the brokers, set by Follow; 0: unknown
 	MaxConnections       int
 	MaxConnectionsPerIP  int
 	MaxConnectionsOfHost map[string]int // exceptions from MaxConnectionsPerIP, by name or address
@@ -85,7 +85,7 @@ type Config struct {
 	History                  History
 
 	Group group.Config
-	// The limits of the settings that kafka-configs sets for single groups.
+	// MinConsumerSettings and MaxConsumerSettings limit the values that kafka-configs may set for a single group.
 	MinConsumerSettings, MaxConsumerSettings group.ConsumerSettings
 	OnlyClassicGroups                        bool // group.coordinator.rebalance.protocols lacks the protocol consumer
 
@@ -117,7 +117,7 @@ type Setting struct {
 	properties bool   // the setting is from a properties file, which may contain the broker's settings
 	isFromFile bool
 	clientKey  string // the key as a client's file spells it; "" for other sources
-	precedence int    // of the source; 0 for a default
+	precedence int    // the rank of the source; a higher one wins, and a default has 0
 
 	written    string // the value with its placeholders, if a config provider has replaced one; errors show only this
 	unresolved string // why a placeholder was not replaced
@@ -168,7 +168,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 		if k.Unsupported {
 			unsupported = append(unsupported, name)
 		}
-		if s.err != nil || s.unresolved != "" { // another source may supply the value
+		if s.err != nil || s.unresolved != "" { // not an error yet, because another source may override this setting
 			if k.WasUnsupported {
 				rest.warnings = append(rest.warnings, fmt.Sprintf("ignoring %s %s, because its placeholder has no value", s.Key, s.Source))
 			} else if !k.Unsupported {
@@ -176,7 +176,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 			}
 			continue
 		}
-		// This also checks settings that are overridden.
+		// Check the value here, so that a mistake is reported even if another source overrides the setting.
 		if err := k.apply(&Config{}, s); err != nil {
 			return Config{}, err
 		}
@@ -194,7 +194,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 		client.warnOfOtherServers(settings[accountPrefix+serversKey])
 	}
 	if settings[accountPrefix+protocolKey].clientKey != "" {
-		if err := checkClientLogin(c.Account, client.name); err != nil { // only now, because other sources may add to the file
+		if err := checkClientLogin(c.Account, client.name); err != nil { // checked only now, because other sources may supply keys that the file lacks
 			return Config{}, client.explainError(err)
 		}
 	}
@@ -273,7 +273,7 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 		client.warnings = []string{misplacedClientFile(cmp.Or(sources.Properties, byEnv.Value, byYAML.Value), "--properties")}
 	}
 	defaults := sources.Defaults
-	if sources.WatchesOnly { // no client waits for a new topic
+	if sources.WatchesOnly { // refresh the topics less often, because no client waits for a new topic
 		defaults = append([]Setting{{Key: "topics.refresh.interval.ms", Value: "5000"}}, defaults...)
 	}
 	for precedence, source := range [][]Setting{defaults, properties, yaml, env, client.used, sources.Flags} {
@@ -317,7 +317,7 @@ func (c *Config) checkOrder() error {
 		l, h := mustNumber(lo), mustNumber(hi)
 		switch {
 		case l <= h:
-		case lo.Key == "group.min.session.timeout.ms" && (lo.properties || hi.properties): // the broker starts with these values
+		case lo.Key == "group.min.session.timeout.ms" && (lo.properties || hi.properties): // only warn, because a broker starts with these values too
 			c.Warnings = append(c.Warnings, fmt.Sprintf("as in Kafka, no member can join a classic group, because %s is higher than %s", lo.Key, hi.Key))
 		case lo.Source == "":
 			return fmt.Errorf("config: %s = %d %s: must be at least %d, the value of %s", hi.Key, h, hi.Source, l, lo.Key)
@@ -362,5 +362,5 @@ type History struct {
 	Enabled        bool
 	Retention      time.Duration
 	MaxBytes       int
-	SampleInterval time.Duration // 0 depends on the command
+	SampleInterval time.Duration // 0 means the default: a minute, or two seconds for kcoord dev
 }

@@ -22,12 +22,13 @@ var (
 	// foldedEntry matches two entries that have merged into one name. That happens if the first has a misspelled policy, and YAML
 	// joins their lines.
 	foldedEntry = regexp.MustCompile(`=\s*\w+\s`)
-	// patternSigns matches a repeated class, as in .* and [0-9]+, and parentheses around |, [ or \.
+	// patternSigns matches signs that a name is a regular expression: a repeated character class, as in .* and [0-9]+, or
+	// parentheses that contain |, [ or \.
 	patternSigns = regexp.MustCompile(`(\.|\]|\\[dw])[*+{]|\(.*[|[\\].*\)`)
 )
 
-// splitExceptions splits a list into its NAME=POLICY entries. It cuts after each policy first, so that an open bracket in one
-// name cannot swallow the next entry.
+// splitExceptions splits a list into its NAME=POLICY entries. It first cuts the list after each policy, and only then at the
+// remaining commas. So an unclosed bracket in one name cannot make the next entry a part of that name.
 func splitExceptions(list string) (entries []string) {
 	for line := range strings.SplitSeq(endOfException.ReplaceAllString(list, "=$1\n"), "\n") {
 		entries = append(entries, splitPatterns(line)...)

@@ -11,7 +11,7 @@ import (
 // ones that users may reach.
 const (
 	maxKeys        = 10_000
-	maxKeyBytes    = 1000 // in YAML, together with the keys above it
+	maxKeyBytes    = 1000 // for a nested key in YAML, this includes its parent keys
 	maxYAMLEntries = 200_000
 	// maxProvidedBytes limits the total size of the files that config providers read plus the values that they insert.
 	maxProvidedBytes = 16 << 20

@@ -30,7 +30,7 @@ type Key struct {
 
 	form    form
 	choices []string // the allowed words, if there is a fixed set
-	limit   limit    // zero if no value is more generous than another
+	limit   limit    // says which of two values is more generous to clients; zero if the key is not a limit
 	parse   func(*Config, string) error
 }
 
@@ -41,9 +41,9 @@ const (
 	oneValue    form = iota
 	onePattern       // a regular expression
 	oneAddress       // HOST:PORT
-	plainList        // its entries have no hosts
-	hostList         // each entry has a host
-	addressList      // each entry has HOST:PORT, and maxAddresses limits their number
+	plainList        // a list whose entries have no hosts
+	hostList         // a list in which each entry has a host
+	addressList      // a list in which each entry has HOST:PORT; at most maxAddresses entries
 )
 
 func (f form) isList() bool   { return f == plainList || f == hostList || f == addressList }
@@ -63,7 +63,7 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if cause == nil {
 		return nil
 	}
-	if errors.As(cause, &entryError{}) && s.written == "" && s.unresolved == "" { // the value of a placeholder may be a secret
+	if errors.As(cause, &entryError{}) && s.written == "" && s.unresolved == "" { // the cause quotes the entry, so hide it if a placeholder may have inserted a secret
 		return fmt.Errorf("config: %s %s: %w", s.Key, s.Source, cause)
 	}
 	value := k.shown(cmp.Or(s.written, s.Value))

@@ -59,7 +59,7 @@ func parseLegacyGroups(c *Config, s string) error {
 			g.LegacyTxnCommitOf[id] = policy
 			continue
 		}
-		g.LegacyTxnCommitOf[e.name] = policy // a group's id may look like a pattern
+		g.LegacyTxnCommitOf[e.name] = policy // store a pattern as an exact id too, because a group's id may look like a pattern
 		if pattern := groupPattern(e.name); pattern != nil {
 			g.LegacyTxnCommitPatterns = append(g.LegacyTxnCommitPatterns, membercheck.Pattern[group.LegacyPolicy]{Regexp: pattern, Policy: policy})
 		}
@@ -70,7 +70,7 @@ func parseLegacyGroups(c *Config, s string) error {
 // unescapeGroup reverses membercheck.Escape. An entry that was copied from kcoord's advice thus counts as an exact group id,
 // which wins over patterns.
 func unescapeGroup(name string) (id string, isEscaped bool) {
-	if topicregex.Check(name) != nil { // package regexp would compile far larger patterns
+	if topicregex.Check(name) != nil { // this check limits the size, because package regexp would compile far larger patterns
 		return "", false
 	}
 	pattern, err := regexp.Compile(name)

@@ -48,7 +48,7 @@ func findKey(name string) (k *Key, canonical string) {
 	if !isForListener || len(name) > maxKeyBytes {
 		return byName[name], name
 	}
-	for i, r := range rest { // in the environment, SASL_SSL has become sasl.ssl
+	for i, r := range rest { // try each dot, because a listener's name may contain one: in the environment, SASL_SSL becomes sasl.ssl
 		if r != '.' || strings.HasPrefix(rest[i+1:], listenerPrefix) { // repeated prefixes would take exponential time
 			continue
 		}
@@ -177,7 +177,7 @@ func (c *Config) applyShortForm(shortKey, listKey string, address *string) error
 	switch hasList := list.Value != ""; {
 	case value == "", value == *address, hasList && short.precedence < list.precedence:
 		return nil
-	case hasList && shortKey == "listen" && strings.HasPrefix(short.Source, inEnvironment): // the container image always sets it
+	case hasList && shortKey == "listen" && strings.HasPrefix(short.Source, inEnvironment): // the list wins, because the container image always sets KCOORD_LISTEN
 		return nil
 	case hasList && short.precedence == list.precedence:
 		return fmt.Errorf("config: %s %s contradicts %s %s: remove one of them", shortKey, short.Source, listKey, list.Source)
@@ -192,11 +192,11 @@ func (c *Config) applyShortForm(shortKey, listKey string, address *string) error
 func (c *Config) configure(l *Listener, isFirst bool) error {
 	l.Protocol = cmp.Or(c.protocolOf[l.Name], Protocol(l.Name))
 	own := Config{ssl: c.ssl, Account: c.Account, MaxConnections: maxInt32}
-	if isFirst { // listeners cannot share ports
+	if isFirst { // only the first listener inherits the gateway's ports, because listeners cannot share ports
 		own.GatewayListen, own.GatewayAdvertise = c.GatewayListen, c.GatewayAdvertise
 	}
 	if key := l.Prefix() + "ssl.client.auth"; l.Protocol == SASLSSL && own.ssl.ChecksClients() && c.settings[key].Value == "" {
-		own.ssl.ClientAuth = ssl.ClientAuthNone // KIP-684
+		own.ssl.ClientAuth = ssl.ClientAuthNone // a SASL_SSL listener ignores the general ssl.client.auth (KIP-684)
 		c.Warnings = append(c.Warnings, "as in Kafka, ssl.client.auth does not apply to SASL_SSL listeners: to ask for client certificates, set "+key)
 	}
 	for _, key := range keysOfListeners(c.settings) {

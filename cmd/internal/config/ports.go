@@ -156,7 +156,7 @@ func (c *Config) checkPorts() error {
 	for _, l := range c.Listeners {
 		use(c.nameOf(l), l.Listen)
 	}
-	if c.setting("admin").precedence > 0 { // kcoord dev runs without its default port if that is taken
+	if c.setting("admin").precedence > 0 { // skip the default admin port, because kcoord serve and dev start without it if it is taken
 		use("admin", c.Admin)
 	}
 	use("http", c.HTTP)

@@ -15,7 +15,7 @@ import (
 // PropertiesFile is a file in the format of java.util.Properties, like the broker's server.properties.
 type PropertiesFile struct {
 	Name    string
-	Entries []properties.Entry // the last one of each key, with its placeholders
+	Entries []properties.Entry // the last entry for each key, with unresolved placeholders
 
 	providers providers
 }
@@ -119,7 +119,7 @@ func followReferences(yaml, properties []Setting) {
 		case at >= 0:
 			p := properties[at]
 			yaml[i].Value, yaml[i].written, yaml[i].unresolved, yaml[i].err = strings.TrimSpace(p.Value), s.Value, p.unresolved, p.err
-		case k != nil && k.Name == keys[1] && properties != nil: // the broker uses its default too
+		case k != nil && k.Name == keys[1] && properties != nil: // the file lacks the key, so use the default, as the broker does
 			yaml[i].Value, yaml[i].written, yaml[i].unresolved = k.Default, s.Value, ""
 		default:
 			yaml[i].err = fmt.Errorf("config: %s %s refers to %s, but no properties file sets that key: correct the reference, or write the value itself", s.Key, s.Source, keys[0])

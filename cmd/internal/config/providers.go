@@ -29,7 +29,7 @@ type providers struct {
 	opened    []string // the files that placeholders have named
 	variables int      // how many placeholders have named a variable
 
-	allowlists     map[string]*topicregex.Regex // by their keys
+	allowlists     map[string]*topicregex.Regex // the compiled patterns, by the key that sets each
 	allowlistsSize int
 }
 
@@ -68,7 +68,7 @@ func (p *providers) lookUp(alias, path, key string) (string, error) {
 	prefix := providersKey + "." + alias
 	class, hasClass := p.file[prefix+".class"]
 	if !hasClass || !slices.Contains(split(p.file[providersKey], ","), alias) {
-		return "", missingValue("the file does not declare its provider in config.providers, with a class") // the text may be a password
+		return "", missingValue("the file does not declare its provider in config.providers, with a class") // do not quote the placeholder, which may really be a password
 	}
 	const kafka = "org.apache.kafka.common.config.provider."
 	allowedPaths := split(p.file[prefix+".param.allowed.paths"], ",")

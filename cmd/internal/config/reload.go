@@ -14,7 +14,7 @@ type Change struct {
 	Source    string // where the new value was set; "" if it is the default
 	Effective bool   // false if the change needs a restart
 
-	Followed, Follows bool // it follows the brokers, before and after the change
+	Followed, Follows bool // whether the setting may take a broker's value, before and after the change
 }
 
 // String describes the change for the log.
@@ -81,7 +81,7 @@ func (c Config) hasSameUsers(next Config) bool {
 	})
 }
 
-// hasListenerOf returns false if a key is for a listener that c lacks.
+// hasListenerOf reports whether c has the listener that a key's prefix names. It returns true for a key without such a prefix.
 func (c Config) hasListenerOf(key string) bool {
 	return !strings.HasPrefix(key, listenerPrefix) || slices.ContainsFunc(c.Listeners, func(l Listener) bool { return strings.HasPrefix(key, l.Prefix()) })
 }
@@ -110,8 +110,8 @@ type Explanation struct {
 	Unsupported                 bool   // kcoord checks the value but does not use it yet
 	Kafka                       bool   // Kafka has the same key
 	Literal                     bool   // the value is a number, or true or false
-	// Follows is set if the key has no explicit value, and kcoord serve may take the value from a broker instead of the default.
-	// It is "higher" or "lower", depending on which of the broker's values kcoord adopts.
+	// Follows is set if kcoord serve may use a broker's value instead of the default, which requires that the key is not set. It
+	// is "higher" if kcoord adopts a broker's higher value, and "lower" if it adopts a lower one.
 	Follows string
 }
 

@@ -43,8 +43,8 @@ type Upstream struct {
 	// sidecar.broker.user is set.
 	BrokerUser      string
 	BrokerAddresses []string
-	// Shared is the listener of kcoord whose port the broker uses until the broker moves to Servers. It is nil without
-	// sidecar.takes.port. Its own field Upstream is not set.
+	// Shared is set only with sidecar.takes.port. It is the kcoord listener that takes over the broker's port. The broker listens
+	// on that port until it moves to the address in Servers. Shared.Upstream is not set.
 	Shared *Listener
 }
 

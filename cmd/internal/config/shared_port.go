@@ -23,7 +23,7 @@ var clientAuths = []string{ssl.ClientAuthNone, ssl.ClientAuthRequested, ssl.Clie
 // CheckClientAuth fails if the broker's listener with this name has a stricter ssl.client.auth than l.
 func (l Listener) CheckClientAuth(name string, broker map[string]string) error {
 	auth := broker[listenerPrefix+strings.ToLower(name)+"."+clientAuthKey]
-	if l.Protocol == SSL { // KIP-684
+	if l.Protocol == SSL { // only an SSL listener falls back to the general key; a SASL_SSL listener does not (KIP-684)
 		auth = cmp.Or(auth, broker[clientAuthKey])
 	}
 	auth = strings.ToLower(strings.TrimSpace(auth))

@@ -40,7 +40,7 @@ func (e spelledError) Unwrap() error { return e.cause }
 func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 	protocol, hasProtocol := settings[accountPrefix+protocolKey]
 	isInFile := protocol.clientKey != ""
-	if !hasProtocol { // a user without any file will write one for --command-config
+	if !hasProtocol { // assume a client file unless kcoord's own file sets the servers: a user without any file will write one for --command-config
 		isInFile = f.name != "" || !settings[accountPrefix+serversKey].isFromFile
 	}
 	spelling := Spelling{}
@@ -53,7 +53,7 @@ func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 		}
 		spelling[key], spelling[accountPrefix+key] = name, name
 	}
-	if meaningOf(spelling[jaasKey]).options != nil { // several aliases make up the entry
+	if meaningOf(spelling[jaasKey]).options != nil { // several librdkafka keys make up the JAAS entry, so no single one can stand for it
 		spelling[jaasKey] = jaasKey
 		spelling[jaasKey+": ssl.truststore.location"] = "https.ca.location"
 		spelling[jaasKey+": ssl.truststore.certificates"] = "https.ca.pem"
@@ -71,7 +71,7 @@ func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 // keyToAdd returns the name under which the user should add a key to the file. If the file is for librdkafka, that is
 // librdkafka's name, because librdkafka refuses Java's keys.
 func (f *clientFile) keyToAdd(key string) string {
-	hasUsername := slices.ContainsFunc(f.entries, func(s Setting) bool { return s.Key == "sasl.username" }) // Java lacks this key
+	hasUsername := slices.ContainsFunc(f.entries, func(s Setting) bool { return s.Key == "sasl.username" }) // only librdkafka has this key
 	if !hasUsername && !slices.ContainsFunc(clientAliases, func(a clientAlias) bool { return f.isSet[a.name] }) {
 		return key
 	}

@@ -93,6 +93,6 @@ func (f sslFamily) keys(clientAuth ...string) []Key {
 
 func storeType(name string, field func(*Config) *string) Key {
 	k := choice(name, field, "The format of the store. Empty: kcoord detects it.", "", "PEM", "PKCS12", "JKS")
-	k.Allowed, k.choices = "PEM, PKCS12, JKS or empty", nil // the manual could not show the empty choice
+	k.Allowed, k.choices = "PEM, PKCS12, JKS or empty", nil // spell out the choices, because a generated list could not show the empty one
 	return k
 }

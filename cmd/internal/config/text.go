@@ -27,7 +27,7 @@ func (r textReader) readText(file string) (string, error) {
 	if err != nil {
 		return "", readError(file, err)
 	}
-	if strings.Contains(text[:min(2, len(text))], "\x00") { // UTF-16 without a mark, whose keys would all be ignored as unknown
+	if strings.Contains(text[:min(2, len(text))], "\x00") { // UTF-16 without a byte order mark; all its keys would be ignored as unknown
 		return "", fmt.Errorf("%s %w", file, errNotUTF8)
 	}
 	return text, nil

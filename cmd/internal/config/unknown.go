@@ -57,7 +57,7 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 	hasBrokerKeys := slices.ContainsFunc(all, func(s Setting) bool { return s.properties && isBrokerKey(s.Key) })
 	hasOwnKeys := slices.ContainsFunc(all, func(s Setting) bool {
 		k, _ := findKey(s.Key)
-		return s.properties && IsReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // Kafka's images write this key too
+		return s.properties && IsReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // cluster.id does not count, because Kafka's container images write it too
 	})
 	var variables []string
 	for _, s := range all {
@@ -75,7 +75,7 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 			variables = append(variables, s.variable())
 		case !s.properties, hasOwnKeys && (!hasBrokerKeys || nearest(s.Key) != "" || strings.HasPrefix(s.Key, "upstream.")):
 			return nil, unknownKeyError(s)
-		case s.isFragment(): // its key may be a part of a secret
+		case s.isFragment(): // do not report it, because the key may be a part of a secret
 		case nearest(s.Key) != "":
 			o.warnings = append(o.warnings, fmt.Sprintf("ignoring the unknown key %q %s: did you mean %s?", ShownKey(s.Key), s.Source, nearest(s.Key)))
 		default:

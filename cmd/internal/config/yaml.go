@@ -87,7 +87,7 @@ type yamlFile struct {
 	name     string
 	settings []Setting
 	lines    map[string]int // line of each key
-	keys     int            // including those of sections
+	keys     int            // the number of keys so far, including those of sections
 }
 
 // flatten adds all settings in a node. The parameter prefix is the node's own key, with which the keys of these
@@ -125,13 +125,13 @@ func (y *yamlFile) flatten(prefix string, n *yaml.Node) error {
 		if prefix == "" {
 			return y.errorAt(n, "the file must be YAML with keys and values, for example \"listen: 127.0.0.1:9092\"")
 		}
-		if !strings.HasPrefix(n.Tag, "!!") || n.Anchor != "" && n.Value == "" { // YAML has dropped the first word
+		if !strings.HasPrefix(n.Tag, "!!") || n.Anchor != "" && n.Value == "" { // YAML has read the first word as a tag or an anchor, and dropped it from the value
 			return y.errorAt(n, "the value of %s begins with ! or &: put it in quotes", ShownKey(prefix))
 		}
 		if !isNull(n) {
 			return y.add(prefix, n.Value, n)
 		}
-		if !isSection(prefix) { // all keys of a section may be commented out
+		if !isSection(prefix) { // an empty section sets nothing, because all its keys may be commented out
 			return y.add(prefix, "", n)
 		}
 	}

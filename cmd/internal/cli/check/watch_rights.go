@@ -17,7 +17,7 @@ import (
 type watchRight struct {
 	operation string
 	on        resource
-	purpose   string // continues "to"
+	purpose   string // what kcoord does with the right; completes "It needs this right to …"
 	cover     func() (Coverage, error)
 }
 
@@ -111,8 +111,9 @@ func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverag
 	}
 }
 
-// anyVersion lets the test requests of package access work with Kafka 2.8, which closes the connection after a request
-// that it does not know.
+// anyVersion lets the test requests of package access work with Kafka 2.8, which closes the connection after a request that it
+// does not know. If the broker lacks a request's version, anyVersion sends an older OffsetFetch, and returns
+// cluster.ErrUnsupported for other requests.
 type anyVersion struct{ *upstream.Conn }
 
 func (b anyVersion) Ask(req kmsg.Request) (kmsg.Response, error) {

@@ -19,13 +19,13 @@ const (
 	topic           = "orders" // has one partition
 	transactionalID = "invoicer"
 
-	timeoutMillis = 15 * 60 * 1000 // of sessions, rebalances, transactions and requests
+	timeoutMillis = 15 * 60 * 1000 // the timeout of sessions, rebalances, transactions and requests
 )
 
 // client sends Kafka's requests, one at a time.
 type client struct {
 	id        string
-	addresses []string // the first one gave the last response
+	addresses []string // the first is the address that gave the latest response
 }
 
 func newClient(id string, addresses ...string) *client { return &client{id: id, addresses: addresses} }
@@ -86,7 +86,7 @@ func (c *client) createTopic(ctx context.Context) error {
 		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: topic, NumPartitions: 1, ReplicationFactor: 1}},
 	}
 	_, err := ask(ctx, c, req, func(r *kmsg.CreateTopicsResponse) int16 { return r.Topics[0].ErrorCode })
-	if errors.Is(err, kerr.TopicAlreadyExists) { // the request was repeated
+	if errors.Is(err, kerr.TopicAlreadyExists) { // an earlier attempt of this request has created the topic
 		return nil
 	}
 	return err

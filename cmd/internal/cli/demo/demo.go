@@ -62,7 +62,7 @@ type demo struct {
 	out        io.Writer
 	abort      context.CancelCauseFunc // makes the current step fail
 
-	folder   string   // of the current part
+	folder   string   // the temporary folder of the current part
 	cleanups []func() // run at the end of the current part
 }
 

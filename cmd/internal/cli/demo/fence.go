@@ -19,7 +19,7 @@ type fencePart struct {
 	dev
 	producer producer
 
-	gone        member // worker-1
+	gone        member // worker-1, which has left the group
 	stale, live member // worker-2, before and after a rebalance
 }
 

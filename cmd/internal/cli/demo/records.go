@@ -15,7 +15,7 @@ import (
 
 const (
 	committedOffset = 42
-	completeCommit  = 4 // a transactionStatus
+	completeCommit  = 4 // the TransactionStatus of a committed transaction
 
 	// These values make up records that a future release of Kafka might write.
 	futureOffset = 43
@@ -72,7 +72,7 @@ func (p *recordsPart) commit(ctx context.Context) (err error) {
 	if err := producer.commitOffset(ctx, p.member, committedOffset); err != nil {
 		return err
 	}
-	return until(ctx, func() error { // kcoord completes a transaction after its response
+	return until(ctx, func() error { // kcoord completes a transaction only after it has answered EndTxn
 		var txn txnlog.TransactionLogValue
 		_, err := p.server.transactionRecord(ctx, &txn)
 		if err == nil && (txn.ProducerID != producer.id || txn.TransactionStatus != completeCommit) {

@@ -21,7 +21,7 @@ var groupShard = coordinator.ShardOf(group, 50)
 // storedRecord is a record from pebble.
 type storedRecord struct {
 	key, value string
-	version    int16 // of the value
+	version    int16 // the schema version of the value
 }
 
 type decoder interface {
@@ -72,7 +72,7 @@ func (d *dev) withGroupLog(use func(storage.Log) error) error {
 	if err != nil {
 		return err
 	}
-	log, err := backend.Open(groupShard, func(storage.Offset, error) {}) // Close waits until all records are durable
+	log, err := backend.Open(groupShard, func(storage.Offset, error) {}) // no callback is needed, because Close waits until all records are durable
 	if err == nil {
 		err = use(log)
 	}

@@ -43,7 +43,7 @@ func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return c.refuseToChoose(a, plan)
 	}
 	stopped := "the application has"
-	if c.Keep && len(plan.GetChanges()) == 0 { // members may go on reading
+	if c.Keep && len(plan.GetChanges()) == 0 { // no offset changes, so the group's members need not stop
 		stopped = "the refused producers have"
 	}
 	if ok, err := c.Confirm(ctx, a, "confirm that "+stopped+" stopped, and cure the group"); !ok {
@@ -130,7 +130,7 @@ func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) 
 	}
 	repeated := "up to " + table.Count(records, "record")
 	skipped := repeated
-	if c.ToLatest || c.ToDatetime != "" { // the plan itself can begin behind refused records
+	if c.ToLatest || c.ToDatetime != "" { // with these flags, even --go-back can skip refused records, so the count may be too low
 		skipped = "the refused records"
 	}
 	note := "\nAnother commit may have passed the refused records. kcoord cannot tell whether the application has processed them.\n" +

@@ -88,15 +88,15 @@ func warnOfHistory(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.Des
 	}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: groups[i].GetGroup(), Kinds: []string{"progress"}, Limit: 1})
-		if isExact := err == nil && len(resp.GetWarnings()) == 0; !isExact { // the deletion has its own checks
+		if isExact := err == nil && len(resp.GetWarnings()) == 0; !isExact { // an error need not stop the command, because the deletion has its own checks
 			cli.PrintWarnings([]string{"a restore may be incomplete: unless kcoord reads __consumer_offsets, it cannot save offsets that an ACL hides from its account"})
 		}
 		return nil
 	})
 }
 
-// groupsPerCall limits the groups in one call. It keeps the response below the admin API's size limit, even if there are enough
-// groups to fill a disk.
+// groupsPerCall limits the groups in one call. It keeps each response below the admin API's size limit, however many groups the
+// command selects.
 const groupsPerCall = 100
 
 func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*adminpb.DescribeGroupsResponse, error) {
@@ -105,7 +105,7 @@ func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*admin
 		var resp *adminpb.DescribeGroupsResponse
 		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 			resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true})
-			if slices.ContainsFunc(resp.GetGroups(), isMissing) { // it may have refusals, which a deletion ends
+			if slices.ContainsFunc(resp.GetGroups(), isMissing) { // a missing group may still have refused commits, which a deletion clears
 				resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true, Findings: true})
 			}
 			return err

@@ -19,8 +19,8 @@ func findDeletion(ctx context.Context, api cli.API, g *adminpb.DescribedGroup) *
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	// If kcoord gave the group back to the broker later, the group has ended there. An earlier deletion does not explain why it
-	// is missing now.
+	// Look for a give-back too. If it is the latest of these events, the group was last at the broker, and an earlier deletion in
+	// kcoord does not explain why the group is missing now.
 	resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{
 		Group: g.GetGroup(), Kinds: []string{"group-deleted", "group-expired", "given-back"}, Limit: 1,
 	})

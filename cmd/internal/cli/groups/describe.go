@@ -118,7 +118,7 @@ func groupError(g *adminpb.DescribedGroup) error {
 	switch {
 	case g.GetErrorCode() == 0:
 		return nil
-	case g.GetAtBroker() && g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code): // kcoord has not asked the broker
+	case g.GetAtBroker() && g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code): // this code only means that kcoord has not asked the broker
 		return usererror.Mark(errors.New(admin.AtBroker(g.GetGroup(), false)))
 	case g.GetAtBroker():
 		return fmt.Errorf("the broker owns group %q, and %s", g.GetGroup(), g.GetError())

@@ -35,8 +35,8 @@ func sortByFindings(groups []*adminpb.ListedGroup) []*adminpb.ListedGroup {
 	return sorted
 }
 
-// formatKinds returns the kind of the most serious finding and the number of the others, such as "stuck +1". A wide table has
-// all kinds.
+// formatKinds returns the kind of a group's most serious finding and the number of its other findings, such as "stuck +1". If
+// isWide is set, it lists the kinds of all findings.
 func formatKinds(g *adminpb.ListedGroup, isWide bool) string {
 	if g.GetIgnored() {
 		return "(ignored)"

@@ -31,8 +31,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		resp.Judged = nil
-		if !l.WantsKcoord() { // the output does not need that field
+		resp.Judged = nil // the output does not need this field
+		if !l.WantsKcoord() {
 			resp.Groups = nil
 		}
 		// An empty list tells an operator that it is safe to remove kcoord. But deleted groups that still have a copy at the
@@ -100,7 +100,7 @@ func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	}
 }
 
-// noticeableAge is how old the computed lag must be before a note below the table says so.
+// noticeableAge is the age of the computed lag from which a note below the table shows that age.
 const noticeableAge = 2 * time.Second
 
 // printGroups prints the groups with the highest lag first. A table sorts them by the urgency of their findings first, and then
@@ -143,7 +143,7 @@ func compareLag(a, b *adminpb.ListedGroup) int {
 		}
 		return 1
 	}
-	if c := cmp.Compare(b.GetLag(), a.GetLag()); c != 0 { // cmp.Or would also compare all names
+	if c := cmp.Compare(b.GetLag(), a.GetLag()); c != 0 { // not cmp.Or, which would compare the names even if the lags differ
 		return c
 	} else if c := cmp.Compare(rank(a), rank(b)); c != 0 {
 		return c

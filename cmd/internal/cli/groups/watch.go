@@ -35,7 +35,7 @@ func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		changes := groupChanges{past: w.Past}
 		if !a.IsData() {
 			changes.recall = func(since int64, limit int32) []*adminpb.GroupEvent {
-				// The watch goes on without the history.
+				// Ignore errors, because the command also works without the history.
 				resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: w.Group, SinceMs: since, Kinds: []string{"rebalanced"}, Limit: limit})
 				return resp.GetEvents()
 			}
@@ -53,7 +53,7 @@ func (w *watchCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 type watchStream struct {
 	api    cli.API
 	group  string
-	stream grpc.ServerStreamingClient[adminpb.DescribedGroup] // nil: not open
+	stream grpc.ServerStreamingClient[adminpb.DescribedGroup] // nil while no stream is open
 	latest *adminpb.DescribedGroup
 }
 
@@ -72,7 +72,7 @@ func (s *watchStream) receive(ctx context.Context) (g *adminpb.DescribedGroup, e
 		if wasOpen {
 			giveUp = time.Now().Add(cli.CallTimeout)
 		}
-		if err == nil && !wasOpen && isSameState(g, s.latest) { // a script would take it for a change
+		if err == nil && !wasOpen && isSameState(g, s.latest) { // a new stream repeats the latest state, which a script would take for a change
 			continue
 		}
 		if !admin.IsLeaderChange(err) || time.Now().After(giveUp) {
@@ -202,7 +202,7 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	}
 	switch r := g.GetRebalance(); {
 	case before == nil:
-		c.stuck(now) // the details name these members
+		c.stuck(now) // only marks the stuck members as reported, because formatDetails names them
 		return fmt.Sprintf("%s  %s: %s\n%s", cli.FormatTime(now.UnixMilli()), table.Plain(g.GetGroup()), formatState(g), formatDetails(g, now))
 	case isRunning(r) && isRunning(before.GetRebalance()) && !proto.Equal(r, before.GetRebalance()):
 		interrupted := before.GetRebalance()

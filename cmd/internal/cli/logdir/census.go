@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	defaultPartitions = 50 // of both topics
+	defaultPartitions = 50 // Kafka's default for __consumer_offsets and __transaction_state
 	maxPartitions     = 10_000
-	// Census computes the greatest common divisor over the ids that it has seen. With fewNames ids, that divisor is the number of
-	// partitions in 96 % of all cases. With manyNames ids, it is in 99.97 %.
+	// Census's divisor gets more reliable with each id. After fewNames ids, it equals the number of partitions in 96 % of all
+	// cases, and after manyNames ids in 99.97 %.
 	fewNames, manyNames = 5, 12
 )
 
@@ -19,8 +19,8 @@ const (
 // transactional id is its hash modulo the number of partitions. So that number divides the difference between each hash and its
 // partition. The zero value is ready for use.
 type Census struct {
-	divisor int      // the greatest common one of these differences
-	names   []string // up to manyNames different ones
+	divisor int      // the greatest common divisor of the differences between hash and partition
+	names   []string // the distinct ids seen so far, at most manyNames
 }
 
 // Add notes that a partition contains a group or transactional id.

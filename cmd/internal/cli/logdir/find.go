@@ -30,7 +30,7 @@ type Log struct {
 	Partition int32
 	Segments  []Segment // in the order of their offsets
 
-	suffix string // delete, future or stray, if the broker has set the folder aside
+	suffix string // the folder's suffix "delete", "future" or "stray"; empty for an ordinary replica
 	isFile bool
 }
 
@@ -107,7 +107,7 @@ func explain(err error) error {
 
 type finder struct {
 	topics []string
-	seen   map[string]bool // folders without symbolic links
+	seen   map[string]bool // the visited folders, with symbolic links resolved
 	logs   []Log
 
 	unfinished []Log // copies to another disk that were left out

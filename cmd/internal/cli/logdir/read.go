@@ -31,7 +31,7 @@ type Batch struct {
 type Damage struct {
 	File     string
 	Position int64
-	Size     int64 // of the bytes that cannot be read
+	Size     int64 // the number of bytes that cannot be read
 	Problem  string
 }
 
@@ -42,9 +42,9 @@ func (d Damage) Error() string { return fmt.Sprintf("%s: byte %d: %s", d.File, d
 // for use, and fails at the first Damage.
 type Reader struct {
 	OnDamage func(Damage) error // if it returns nil, reading continues with the next valid batch
-	OnTorn   func(Damage)       // for a torn batch at the end of a log
-	OnRead   func(bytes int64)  // for progress; the sum for a log is its size
-	OnDoubt  func(text string)  // if the first replica of a partition may not be the most recent one
+	OnTorn   func(Damage)       // called for a torn batch at the end of a log
+	OnRead   func(bytes int64)  // reports progress; the bytes of all calls for a log add up to its size
+	OnDoubt  func(text string)  // called if the replica chosen for a partition may not be the most recent one
 
 	scanner recordbatch.Scanner
 	buffer  []byte
@@ -79,7 +79,7 @@ type segmentReader struct {
 	next    int64 // the lowest offset that the next batch may have
 	end     int64 // the result of dataEnd; -1 until the first damage
 
-	position  int64 // of the current batch or damage
+	position  int64 // the file position of the current batch or damage
 	checksums func(position int64, head []byte) (bool, error)
 }
 
@@ -155,7 +155,7 @@ func (s *segmentReader) hasValidChecksum(position, size int64) bool {
 	if s.checksums == nil {
 		s.checksums = recordbatch.Checksums(&s.window, s.position)
 	}
-	isValid, _ := s.checksums(position, head) // the window keeps the error
+	isValid, _ := s.checksums(position, head) // a read error is stored in s.err
 	return isValid
 }
 
@@ -173,7 +173,8 @@ func (s *segmentReader) accept(b *Batch, data []byte, visit func(*Batch) error) 
 	return visit(b)
 }
 
-// holds reports whether the segment can contain an offset. Kafka's index stores 32 bits of the distance from the base.
+// holds reports whether the segment can contain an offset. Kafka's index stores an offset as its distance from the segment's base
+// offset, and that distance must fit into an int32.
 func (s *segmentReader) holds(offset int64) bool {
 	if s.segment.Base < 0 {
 		return offset < 1<<52
@@ -195,14 +196,14 @@ func (s *segmentReader) skip(position, size int64, problem string) (int64, error
 	}
 	if resume >= s.end {
 		resume = s.size
-		s.at(s.size-1, 1) // for the progress
+		s.at(s.size-1, 1) // this read lets the progress reach the end of the file
 	}
 	// A torn write leaves the start of a batch, and then the end of the file or zeros.
 	isCut := problem == incomplete || s.size-s.end >= tornZeros && s.end < position+max(size, recordbatch.PeekSize)
 	switch d := (Damage{s.segment.Path, position, resume - position, problem}); {
 	case s.err != nil:
 		return 0, s.err
-	case position >= s.end: // preallocated
+	case position >= s.end: // only preallocated zeros follow, which are not damage
 	case resume == s.size && s.isLast && isCut:
 		d.Size, d.Problem = s.end-position, "the last batch is torn, as after a crash"
 		if s.OnTorn != nil {

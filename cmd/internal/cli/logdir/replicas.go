@@ -14,13 +14,13 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// End tells how recent a replica is.
+// End describes where a replica's log ends, which tells how recent the replica is.
 type End struct {
 	LeaderEpoch int32 // -1 if the log has none, as in the old message formats
-	Offset      int64 // after the last valid batch; compaction does not change it
+	Offset      int64 // the offset after the last valid batch; compaction does not change it
 
-	batchEpoch int32   // of the last valid batch
-	damage     *Damage // after the last valid batch
+	batchEpoch int32   // the leader epoch of the last valid batch
+	damage     *Damage // the damage after the last valid batch, or nil
 	isEmpty    bool    // the replica has neither a batch nor damage
 	epochs     []epochStart
 }

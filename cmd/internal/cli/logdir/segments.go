@@ -32,11 +32,11 @@ func baseOf(name string) int64 {
 	return int64(base)
 }
 
-// listSegments returns the segments that a broker would load from a folder, whose entries are sorted by name.
+// listSegments returns the segments that a broker would load from a folder. The folder's entries must be sorted by name.
 //
-// The cleaner writes new segments with the suffix .cleaned, renames them to .swap, renames the old ones to .deleted, and
-// then removes the suffix .swap. So a .swap file replaces the segments in its range of offsets, unless a .cleaned file at
-// or before it shows that the first renaming had not ended.
+// Kafka's log cleaner writes new segments with the suffix .cleaned, renames them to .swap, renames the old ones to .deleted, and
+// then removes the suffix .swap. So a .swap file replaces the segments in its range of offsets. But a .swap file is ignored if a
+// .cleaned file has the same or a lower base offset, because the cleaner had not finished renaming its files to .swap.
 func listSegments(folder string, entries []fs.DirEntry) ([]Segment, error) {
 	unfinished := int64(math.MaxInt64)
 	for _, e := range entries {

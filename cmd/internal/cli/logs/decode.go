@@ -23,8 +23,8 @@ type decoder struct {
 	offsetValue offsetValue
 }
 
-// decoded is the current record. Each field for a key or a value is nil unless the record has a key or value of that type, and it
-// can be decoded.
+// decoded holds the decoded form of the current record. A key or value field is set only if the record has a decodable key or
+// value of that type, and is nil otherwise.
 type decoded struct {
 	txn       storage.Txn
 	isControl bool
@@ -33,15 +33,15 @@ type decoded struct {
 	groupValue groupmeta.Value
 	txnKey     txnlog.Key
 	txnValue   txnlog.Value
-	version    int16 // of the value
+	version    int16 // the schema version of the value
 
 	problem error
-	isNewer bool // the problem is a type or version that a later Kafka may have written, and no damage
+	isNewer bool // the problem is not damage, but a type or version that a later Kafka may have written
 }
 
 func (d *decoder) decode(b *logdir.Batch, r *recordbatch.Record) {
 	d.decoded = decoded{isControl: b.Attributes&recordbatch.Control != 0}
-	d.txn, _ = b.Txn(r) // KRaft's logs have control records that are no markers
+	d.txn, _ = b.Txn(r) // ignore the error, because KRaft's logs have control records that are not markers
 	topic := d.topic
 	if topic == "" {
 		topic = topicOf(r.Key)
@@ -79,7 +79,7 @@ func (d *decoder) decodeGroup(r *recordbatch.Record) (err error) {
 		return nil
 	}
 	t := d.groupKey.Type()
-	value := groupmeta.Value(&d.offsetValue) // Kafka before 4.0 allows all its versions under both types of keys
+	value := groupmeta.Value(&d.offsetValue) // Kafka before 4.0 allows every version of this value with both offset key types
 	if t != groupmeta.TypeOffsetCommit && t != groupmeta.TypeLegacyOffsetCommit {
 		value = groupmeta.NewValue(t)
 	}

@@ -33,7 +33,7 @@ func (c *dumpCommand) Run(ctx context.Context) error {
 	progress.Begin("reading", size)
 	d := dump{lines: lines{isJSON: c.Output == "json"}, stdout: table.JSON(os.Stdout), showsBatches: c.Batches}
 	warn := func(damage logdir.Damage) {
-		_ = d.flush() // the next write fails too
+		_ = d.flush() // after an error the next write fails too, and reports it
 		progress.Warn("%v", damage)
 	}
 	reader := logdir.Reader{OnTorn: warn, OnDamage: func(damage logdir.Damage) error {
@@ -44,7 +44,7 @@ func (c *dumpCommand) Run(ctx context.Context) error {
 		warn(damage)
 		return nil
 	}}
-	if !isatty.IsTerminal(os.Stdout.Fd()) || !c.newFilter().selectsAll() { // otherwise the records show the progress
+	if !isatty.IsTerminal(os.Stdout.Fd()) || !c.newFilter().selectsAll() { // if all records go to a terminal, they show the progress themselves
 		reader.OnRead = progress.Add
 	}
 	if isatty.IsTerminal(os.Stdout.Fd()) {
@@ -73,9 +73,9 @@ func (d *dump) visit(b *logdir.Batch) error {
 	var header extent
 	needsHeader := d.showsBatches
 	if needsHeader {
-		header = extentOf(b) // it may iterate over the records, so not within the loop
+		header = extentOf(b) // must run before the loop, because extentOf may iterate over the records itself
 	}
-	if needsHeader && d.filter.selectsAll() { // the cleaner leaves batches without records
+	if needsHeader && d.filter.selectsAll() { // print the header now, because compaction can leave a batch without records
 		d.batch(b, header)
 		needsHeader = false
 	}

@@ -21,8 +21,8 @@ type lines struct {
 
 	file       string
 	position   int64
-	prefix     []byte // of each JSON line about the batch at this position of this file
-	prefixSize int    // of the part that names the file
+	prefix     []byte // the cached start of each JSON line about the batch at file and position
+	prefixSize int    // the length of the part of prefix that names the file
 	millis     int64
 	time       []byte // millis as text
 }
@@ -90,7 +90,7 @@ type extent struct{ first, count int64 }
 
 func extentOf(b *logdir.Batch) extent {
 	e := extent{b.BaseOffset, int64(b.Count)}
-	if b.Frame().Magic < 2 { // the old formats have neither field
+	if b.Frame().Magic < 2 { // formats 0 and 1 store neither a first offset nor a count
 		for r := range b.All {
 			if e.count++; e.count == 1 {
 				e.first = r.Offset
@@ -183,7 +183,7 @@ func (l *lines) formatTime(millis int64) []byte {
 		l.time = strconv.AppendInt(l.time[:0], millis, 10)
 	case millis < 0:
 		l.time = append(l.time[:0], '-')
-	case isKnown && l.millis >= 0 && millis/1000 == l.millis/1000: // the text ends with three digits and Z
+	case isKnown && l.millis >= 0 && millis/1000 == l.millis/1000: // same second: replace only the milliseconds before the final Z
 		n := millis % 1000
 		l.time = append(l.time[:len(l.time)-4], byte('0'+n/100), byte('0'+n/10%10), byte('0'+n%10), 'Z')
 	default:

@@ -52,7 +52,7 @@ func (f *logFlags) find() (logs []logdir.Log, size int64, err error) {
 // filter selects the records of one log.
 type filter struct {
 	groups, ids []string
-	producers   map[int64]bool // have selected offsets in an open transaction
+	producers   map[int64]bool // the producers whose open transaction has offsets of a selected group
 }
 
 func (f *logFlags) newFilter() *filter {

@@ -14,7 +14,7 @@ import (
 
 type offsetKey struct {
 	groupmeta.OffsetCommitKey
-	head, headJSON []byte // up to the partition; empty if unknown
+	head, headJSON []byte // the previous key up to its partition, as bytes and as JSON; empty if unknown
 }
 
 // decode reports whether the bytes are a valid key of the type OffsetCommit.
@@ -47,7 +47,7 @@ const tailAt = 2 + 8 + 4
 type offsetValue struct {
 	groupmeta.OffsetCommitValue
 	version        int16
-	tail, tailJSON []byte // after the leader epoch; empty if unknown
+	tail, tailJSON []byte // the previous value after its leader epoch, as bytes and as JSON; empty if unknown
 }
 
 // Decode has the same results as the codec.

@@ -30,14 +30,14 @@ type verdict struct {
 	Torn           []finding `json:"torn"`
 	UnknownRecords int64     `json:"unknown_records"`
 	Unknown        []finding `json:"unknown"`
-	IsComplete     bool      `json:"complete"` // no log was left at a damaged place
+	IsComplete     bool      `json:"complete"` // false if damage has stopped the check of a log before its end
 }
 
 type finding struct {
 	File     string `json:"file"`
 	Position int64  `json:"position"`
-	Size     int64  `json:"size"`             // of the bytes that cannot be read
-	Offset   *int64 `json:"offset,omitempty"` // of a record in a valid batch
+	Size     int64  `json:"size"`             // the number of bytes that cannot be read
+	Offset   *int64 `json:"offset,omitempty"` // set only for a record in a valid batch
 	Problem  string `json:"problem"`
 }
 

@@ -89,8 +89,8 @@ type move struct {
 	Flags
 	admin *cli.AdminFlags
 	kind  Kind
-	to    string // the new owner in requests
-	owner string // the new owner in sentences
+	to    string // the new owner, as requests name it
+	owner string // the new owner, as messages to the user name it
 }
 
 func (m *move) run(ctx context.Context) error {
@@ -159,8 +159,8 @@ func (m *move) summary(results []*adminpb.MoveReport) string {
 	return strings.Join(sentences, " ")
 }
 
-// checkVerb returns "start" or "end". A streams group stays at the broker, so the command only starts or ends kcoord's check that
-// its transactional commits name a member.
+// checkVerb returns "start" or "end", for messages about streams groups. Such a group always stays at the broker. The command
+// only starts or ends kcoord's check that the group's transactional commits name a member.
 func (m *move) checkVerb() string {
 	if m.to == admin.OwnerKcoord {
 		return "start"
@@ -218,7 +218,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 		return nil, noMatch
 	}
 	for _, r := range plan {
-		if r.GetType() == cluster.ShareGroup && m.to == admin.OwnerKcoord && !slices.Contains(m.Patterns, r.GetName()) { // a pattern skips it
+		if r.GetType() == cluster.ShareGroup && m.to == admin.OwnerKcoord && !slices.Contains(m.Patterns, r.GetName()) { // skip a share group unless the user has given its exact name
 			r.Status, r.Detail, r.Stays = string(coordinator.MoveUnchanged), "", new(true)
 		}
 	}
@@ -236,7 +236,7 @@ func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*admin
 		switch {
 		case !has(r, coordinator.MoveRunning):
 			bar.Clear()
-			_ = m.admin.PrintNote(line) // the summary reports a closed stdout
+			_ = m.admin.PrintNote(line) // if stdout is closed, printing the summary fails too, and reports it
 		case len(names) <= maxDetailed && !m.admin.IsData():
 			bar.PrintAbove("%s", line)
 		}

@@ -32,11 +32,11 @@ type brokerClient struct {
 	raw          *kgo.Client
 	account      upstream.Account
 	conn         *upstream.Conn
-	address      string                        // set by the user
+	address      string                        // the broker's address, as the user has given it
 	kcoord       *adminpb.DescribeNodeResponse // the kcoord that offsets are copied from or to
 	singleBroker bool                          // the cluster has only this broker
 	cluster      *cluster.Client
-	leaders      []kmsg.MetadataResponseTopicPartition // of __consumer_offsets, as the broker at address first showed them
+	leaders      []kmsg.MetadataResponseTopicPartition // the leaders of __consumer_offsets, as the broker at address first reported them
 }
 
 // connectBroker connects to the broker behind a kcoord.
@@ -76,9 +76,11 @@ func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 }
 
 // checked calls the function read, which reads the given groups, or all groups if none are given. It fails if a former
-// coordinator may have answered. That can happen because the client caches the coordinators, which it has found through the
-// broker at the user's address. To detect it, checked records the leader epochs of __consumer_offsets that this broker shows
-// before the first read. After each read, no broker may show a higher epoch for the groups' partitions.
+// coordinator may have answered. That can happen because the client finds the coordinators through the broker at b.address, and
+// then caches them.
+//
+// Before the first read, checked records the leader epochs of __consumer_offsets that this broker reports. After each read, it
+// fails if any broker reports a higher epoch for the groups' partitions.
 func (b *brokerClient) checked(ctx context.Context, read func() error, groups ...string) error {
 	if b.singleBroker {
 		return read()
@@ -92,11 +94,11 @@ func (b *brokerClient) checked(ctx context.Context, read func() error, groups ..
 	newest, _, err := b.cluster.Topic(ctx, txn.OffsetsTopic)
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil // an import needs the right, and a deposed coordinator accepts no export
+		return nil // skip the check: an import fails without the right to describe topics, and a former coordinator refuses an export
 	case err != nil:
 		return fmt.Errorf("cannot find the coordinators on %s: %s; try again", b.address, check.ShortError(err))
 	}
-	for range 20 { // the read may have created the topic
+	for range 20 { // if the read has just created the topic, wait until the broker at b.address reports its leaders
 		if err := b.noteLeaders(ctx); err != nil {
 			return err
 		} else if len(b.leaders) > 0 {
@@ -266,9 +268,9 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	err := b.CommitAllOffsets(ctx, plan.GetGroup(), offsets)
 	if errors.Is(err, kerr.UnknownMemberID) {
 		if b.hasOnlyMirrorMember(ctx, plan.GetGroup()) {
-			_, _ = cluster.MirrorHeartbeat(plan.GetGroup(), cluster.LeaveEpoch).RequestWith(ctx, b.raw) // if it fails, so does the commit
+			_, _ = cluster.MirrorHeartbeat(plan.GetGroup(), cluster.LeaveEpoch).RequestWith(ctx, b.raw) // if this leave request fails, the commit below fails too
 		}
-		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets) // the mirror's member may also have left by itself
+		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets) // retry in any case, because the mirror's member may have left by itself
 	}
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q: use --command-config with a user that has Read on the group and its topics", b.address, plan.GetGroup()))

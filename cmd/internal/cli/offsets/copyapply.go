@@ -41,7 +41,7 @@ func applyCopies(ctx context.Context, a *cli.AdminFlags, stage string, copies []
 	inFlight := semaphore.NewWeighted(changesAtOnce)
 	for i, c := range copies {
 		changes := int64(min(len(c.plan.GetChanges()), changesAtOnce))
-		_ = inFlight.Acquire(context.WithoutCancel(ctx), changes) // cannot fail, and the calls end with ctx
+		_ = inFlight.Acquire(context.WithoutCancel(ctx), changes) // cannot fail; after ctx ends, the running calls return and free the semaphore
 		calls.Go(func() error {
 			defer inFlight.Release(changes)
 			mu.Lock()

@@ -94,7 +94,7 @@ func (b *brokerClient) check(ctx context.Context, _ *cli.AdminFlags, copies []gr
 
 func isActive(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
 
-// The notes for new offsets that do not fit the partitions of the target's brokers.
+// These notes mark new offsets in a plan that do not fit the partitions at the target's brokers.
 const (
 	noPartition = "the broker has no such partition"
 	beyondEnd   = "the partition ends before this offset"

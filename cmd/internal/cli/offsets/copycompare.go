@@ -69,6 +69,6 @@ func (c comparison) compare(ctx context.Context, copies []*groupCopy) error {
 			return nil
 		})
 	}
-	_ = calls.Wait() // each copy has its error
+	_ = calls.Wait() // the errors are stored in the copies
 	return context.Cause(ctx)
 }

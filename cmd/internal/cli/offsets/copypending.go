@@ -49,7 +49,7 @@ func findPendingOffsets(ctx context.Context, b *brokerClient) (*pendingOffsets, 
 	}
 	set := kadm.TopicsSet{}
 	set.Add(txn.OffsetsTopic, all[txn.OffsetsTopic].Partitions.Numbers()...)
-	described, _ := b.DescribeProducers(ctx, set) // without an answer, each group is asked
+	described, _ := b.DescribeProducers(ctx, set) // after an error no partition counts as quiet, so await checks each group
 	for _, d := range described.SortedPartitions() {
 		isOpen := func(p kadm.DescribedProducer) bool { return p.CurrentTxnStartOffset >= 0 }
 		p.isQuiet[d.Partition] = d.Err == nil && !slices.ContainsFunc(d.ActiveProducers.Sorted(), isOpen)

@@ -63,7 +63,7 @@ type csvOffset struct {
 	group     string
 	topic     string
 	partition int32
-	isPadded  bool // the group has spaces around it, and neither a mark nor the command confirms them
+	isPadded  bool // the group has spaces around it, and neither an apostrophe nor the command line confirms them
 	offset    int64
 }
 
@@ -128,7 +128,7 @@ func parseOffset(r csvRow, columns, named []string) (csvOffset, error) {
 		return o, fmt.Errorf("line %d: %w", r.line, err)
 	case !slices.Contains(columns, "group"):
 		o.group = named[0]
-	case o.group != cells["group"], slices.Contains(named, o.group): // it is marked or named, so it is exact
+	case o.group != cells["group"], slices.Contains(named, o.group): // the id has a leading apostrophe or is on the command line, so its spaces are intended
 	case strings.TrimSpace(o.group) == "":
 		return o, fmt.Errorf("line %d: the group %q is blank: correct it, or name it in the command", r.line, o.group)
 	default:
@@ -206,7 +206,7 @@ func findColumns(first csvRow, head []csvRow) (columns, ignored []string, _ erro
 			name = strconv.Itoa(i + 1)
 		}
 		switch column := heading(first.cells[i]); {
-		case column == "remark", column == "" && hasGroup: // otherwise it may be the group, under another heading
+		case column == "remark", column == "" && hasGroup: // ignore an unknown column only if the group has its own, because it may hold the group
 			columns[i], ignored = "remark", append(ignored, name)
 		case column == "", slices.Contains(columns, column):
 			return nil, nil, fmt.Errorf("line %d: the column %s is unknown or repeated: %s", first.line, name, csvForms)

@@ -29,8 +29,8 @@ type csvRow struct {
 // rowReader reads the rows that are not empty.
 type rowReader struct {
 	csv   *csv.Reader
-	in    *io.LimitedReader // limits a row, because a missing quote makes the rest of the file one cell
-	line  int               // of the latest row
+	in    *io.LimitedReader // limits the size of a row, because a missing quote makes the rest of the file one cell
+	line  int               // the line number of the latest row
 	cells int
 }
 
@@ -78,7 +78,7 @@ var firstEndsWithCR = regexp.MustCompile(`^([^"\r\n]|"[^"]*")*\r+[^\r\n]`)
 // The table begins at its header. If there is no header, it begins at the start of the file, so that no row is lost.
 func openTable(text io.Reader) (head []csvRow, next func() (csvRow, error)) {
 	buffered := bufio.NewReaderSize(text, headBytes)
-	start, _ := buffered.Peek(headBytes) // the next read repeats the error
+	start, _ := buffered.Peek(headBytes) // after an error the next read fails too, and reports it
 	text = buffered
 	if firstEndsWithCR.Match(start) || !bytes.Contains(start, []byte("\n")) { // Excel's "CSV (Macintosh)" ends lines with CR, which package csv takes for text
 		toLF := runes.Map(func(r rune) rune {
@@ -99,7 +99,7 @@ func openTable(text io.Reader) (head []csvRow, next func() (csvRow, error)) {
 		for {
 			row, err := rows.next()
 			switch isInvalid := isSyntaxError(err); {
-			case row.line < firstLine && (err == nil || isInvalid): // a title
+			case row.line < firstLine && (err == nil || isInvalid): // skip the rows above the table, such as a title
 			case isInvalid:
 				return row, fmt.Errorf("line %d is not CSV, because a quote is misplaced or missing: %s", row.line, csvForms)
 			default:
@@ -127,7 +127,7 @@ func findSeparator(start []byte) (best rune, bestRows []csvRow) {
 		if i := slices.IndexFunc(rows, csvRow.beginsTable); i >= 0 {
 			rank[0] = rows[i].line
 		} else if len(rows) > 0 {
-			rank[1] = 1 - len(rows[0].cells) // one cell is no evidence
+			rank[1] = 1 - len(rows[0].cells) // more cells rank better; a single cell ranks like no row at all
 		}
 		if bestRank == nil || slices.Compare(rank, bestRank) < 0 {
 			best, bestRows, bestRank = separator, rows, rank

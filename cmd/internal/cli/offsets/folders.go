@@ -26,9 +26,9 @@ const clockSkew = 100
 // storedGroup is a group in the folders of a stopped cluster.
 type storedGroup struct {
 	offsets map[entity.TopicPartition]committedOffset
-	latest  time.Time // of its commits
-	problem error     // the latest record of an offset cannot be decoded
-	hasOpen bool      // it has offsets in a transaction that was not decided
+	latest  time.Time // the time of the group's latest commit
+	problem error     // why the group cannot be imported, such as an offset whose latest record cannot be decoded
+	hasOpen bool      // the group has offsets in an undecided transaction
 }
 
 // rescue reads the committed offsets in the folders of a stopped cluster.
@@ -126,9 +126,9 @@ type offsetsReplay struct {
 	partition  int32
 	codec      state.Codec
 	state      *state.Groups
-	applied    storage.Offset // counts the records, because damage may have changed their offsets
+	applied    storage.Offset // the number of applied records; replaces their log offsets, which damage may have changed
 	open       map[int64]openTxn
-	unreadable map[offsetKey]error // until a later record replaces the offset
+	unreadable map[offsetKey]error // the offsets whose latest record cannot be decoded
 	key        []byte
 	lastGroup  string
 	seenGaps   int
@@ -145,9 +145,9 @@ type openTxn struct {
 	timestamp int64
 }
 
-// isPartOf reports whether the batch belongs to the decided transaction. It can also belong to a later transaction of the same
-// producer, if a crash has lost the end of __transaction_state. In transaction version 2, the epoch tells them apart, because
-// each decision raises it. In earlier versions, only the timestamp does.
+// isPartOf reports whether the batch belongs to the decided transaction. The batch may instead belong to a later transaction of
+// the same producer, if a crash has lost the end of __transaction_state. In transaction version 2, the producer epoch tells the
+// two transactions apart, because each decision raises the epoch. In earlier versions, only the timestamp tells them apart.
 func (o openTxn) isPartOf(decided txnlog.Value, partition int32) bool {
 	if !slices.ContainsFunc(decided.TransactionPartitions, func(t txnlog.PartitionsSchema) bool {
 		return t.Topic == logdir.OffsetsTopic && slices.Contains(t.PartitionIds, partition)
@@ -240,7 +240,8 @@ func (p *offsetsReplay) finish(ctx context.Context) error {
 				stored.offsets[entity.PartitionOf(topic, partition)] = committedOffset{o.Offset, o.LeaderEpoch, o.Metadata}
 			}
 		})
-		// If partitions are added to __consumer_offsets, a group can move to another one, and its old records stay behind.
+		// Keep the copy of the group with the latest commit. A group can be in two partitions, because adding partitions to
+		// __consumer_offsets can move it, and its old records stay behind.
 		if other, exists := p.groups[g.ID()]; !exists || !other.latest.After(stored.latest) {
 			p.groups[g.ID()] = stored
 		}

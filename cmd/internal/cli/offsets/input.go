@@ -22,7 +22,7 @@ import (
 var (
 	planLimit = textfile.Limit{Bytes: 512 << 20, Lines: 10 * maxChanges} // a plan in JSON is one line
 	csvLimit  = textfile.Limit{Bytes: 512 << 20}
-	rowLimit  = textfile.Limit{Lines: 2_000_000} // of CSV, after its line ends are converted
+	rowLimit  = textfile.Limit{Lines: 2_000_000} // limits the lines of a CSV file, after CR line ends are converted to LF
 )
 
 const (
@@ -58,7 +58,7 @@ func readText(path, remark string, limit textfile.Limit, parse func(io.Reader) e
 	}
 	decoded := bufio.NewReader(textfile.NewReader(limit.Reader(in)))
 	start, _ := decoded.Peek(4)
-	isBinary := string(start) == "PK\x03\x04" || bytes.Contains(start, []byte{0}) // a workbook, or UTF-16 without a mark
+	isBinary := string(start) == "PK\x03\x04" || bytes.Contains(start, []byte{0}) // a zipped workbook, or UTF-16 without a byte order mark
 	text := &watchedReader{Reader: transform.NewReader(decoded, encoding.UTF8Validator)}
 	switch err := parse(text); {
 	case textfile.IsExceeded(text.err):
@@ -101,7 +101,7 @@ func parseNumber[T int32 | int64](what, text string) (T, error) {
 // sharedNames keeps one copy of each name in a file.
 type sharedNames struct {
 	all  map[string]string
-	size int // of the names, and of other text that the caller keeps
+	size int // the total bytes of the names, and of other text that the caller keeps
 }
 
 func newSharedNames() *sharedNames { return &sharedNames{all: map[string]string{}} }

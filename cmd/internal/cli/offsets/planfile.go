@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// jsonStart tells JSON from YAML, which can also begin with a brace.
+// jsonStart matches the start of a JSON plan. It also requires a quote, because YAML can begin with a brace too.
 var jsonStart = regexp.MustCompile(`^\s*\{\s*"`)
 
 var topicID = regexp.MustCompile(`^[\w-]{22}$`)
@@ -49,7 +49,7 @@ func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
 		"state":  textField(&plan.State),
 		"reason": optionalTextField(&plan.Reason),
 
-		"creates_group": textField(new(string)), // the check of the plan finds out whether that is still true
+		"creates_group": textField(new(string)), // ignored, because the check of the plan finds out whether the group exists now
 		"at_broker": func(key string, value *yaml.Node) error {
 			if value.Value != "true" && value.Value != "false" {
 				return fmt.Errorf("line %d: %s must be true or false", value.Line, key)
@@ -182,7 +182,7 @@ func optionalTextField(to **string) func(string, *yaml.Node) error {
 
 func numberField[T int32 | int64](to **T) func(string, *yaml.Node) error {
 	return func(key string, n *yaml.Node) error {
-		if isNull(n) && n.Value != "" && key != "new" { // an explicit null; for new, it would delete the offset
+		if isNull(n) && n.Value != "" && key != "new" { // accept an explicit null, except for the key "new", where it would delete the offset
 			return nil
 		}
 		number, err := parseNumber[T](key, n.Value)

@@ -16,9 +16,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
-// The syntax tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the first changes of
-// a plan to a callback as they parse them, and keep only the remaining changes in the tree. Each reader returns a function that
-// reads the next document, or returns io.EOF.
+// The syntax tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the changes of a plan
+// to a callback while they parse it. Only the changes that were not passed on, such as the last chunk of a YAML list, stay in the
+// tree. Each reader returns a function that reads the next document, or returns io.EOF.
 
 // chunkBytes is how much YAML is parsed at once. Anchors work only within a chunk.
 const chunkBytes = 1 << 20
@@ -57,8 +57,8 @@ func explainSpaces(text []byte, err error) error {
 // cannot stream a list, so cutChanges finds the items by their indentation.
 func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ error) {
 	var hasKey, isOver bool
-	var dash []byte      // the start of an item
-	var start, lines int // the position of the chunk, and the lines before it
+	var dash []byte      // the indentation and dash with which each item of the list begins
+	var start, lines int // where the current chunk begins in text, and the number of lines before it
 	var blanks int       // the empty lines that have replaced changes
 	for {
 		line, err := in.ReadBytes('\n')
@@ -97,7 +97,7 @@ func addChunk(chunk []byte, lines int, add func(*yaml.Node) error) error {
 	var document yaml.Node
 	if yamltext.NewDecoder(chunk, maxTreeEntries).Decode(&document) != nil {
 		inPlace := slices.Concat(bytes.Repeat([]byte("\n"), lines), chunk)
-		return yamltext.NewDecoder(inPlace, maxTreeEntries).Decode(&document) // the error with the right line
+		return yamltext.NewDecoder(inPlace, maxTreeEntries).Decode(&document) // fails again, now with the file's line number in the error
 	}
 	moveDown(&document, lines)
 	for _, item := range document.Content[0].Content {
@@ -122,7 +122,7 @@ type jsonReader struct {
 	add     func(*yaml.Node) error
 	addErr  error
 	ahead   bytes.Buffer // bytes that the decoder has read, but not yet returned as tokens
-	offset  int64        // the position of ahead in the file
+	offset  int64        // the file position of the first byte in ahead
 	line    int
 	entries int // the nodes in the tree
 }

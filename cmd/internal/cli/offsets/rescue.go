@@ -50,7 +50,7 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 		if err := r.printSource(a, i.Partitions); err != nil {
 			return err
 		}
-		isOwned := map[string]bool{} // by kcoord
+		isOwned := map[string]bool{} // the groups that kcoord owns
 		if !isOffline {
 			listed, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: !i.Overwrite})
 			if err != nil {
@@ -90,7 +90,7 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 }
 
 // leaveOutBrokerGroups marks the groups that the new cluster's brokers already coordinate, so that the import skips them. The
-// plan cannot compare with their current offsets, so an import could rewind them.
+// plan cannot compare the imported offsets with those at the broker, so an import could rewind these groups.
 func (r *rescue) leaveOutBrokerGroups(listed *adminpb.ListGroupsResponse) {
 	if reason := listed.GetBrokerUnknown(); reason != "" {
 		r.Warn("cannot tell whether the broker has later offsets of these groups: %s", reason)

@@ -65,7 +65,7 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	switch {
 	case len(plans) == 0:
 		return leftOut
-	case leftOut != nil && !r.Yes && !r.DryRun && !r.Export: // before the user confirms
+	case leftOut != nil && !r.Yes && !r.DryRun && !r.Export: // warn about the offline partitions before the user confirms
 		cli.PrintWarnings([]string{leftOut.Error()})
 	}
 	if r.Export {
@@ -73,7 +73,7 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	} else {
 		err = cli.ConfirmAndApply(ctx, a, &r.ChangeFlags, plans...)
 	}
-	return cmp.Or(err, leftOut) // a script must not take a part for the whole
+	return cmp.Or(err, leftOut) // fail if partitions were left out, so that a script does not take the reset as complete
 }
 
 // lists reports whether --all-groups or --pattern selects the groups, instead of a list of their ids.
@@ -81,8 +81,8 @@ func (r *resetCommand) lists() bool { return r.AllGroups || len(r.Pattern) > 0 }
 
 func (r *resetCommand) isDryRun() bool { return r.DryRun || r.Export && !r.Yes }
 
-// cutLeftOut returns an error that lists the offline partitions which the plans leave out. It also returns the plans, except
-// those that have no changes because their partitions are offline.
+// cutLeftOut removes the field LeftOut from plans, and returns an error that lists the offline partitions in that field. It also
+// returns the plans, but drops each plan that has offline partitions and no changes.
 func cutLeftOut(plans []*adminpb.OffsetsPlan) (rest []*adminpb.OffsetsPlan, _ error) {
 	var names []string
 	var cause string
@@ -146,7 +146,7 @@ func (r *resetCommand) planFromFlags(ctx context.Context, a *cli.AdminFlags, api
 // out the partitions without an offset. It fails if that removes all partitions of a group or topic that the command names.
 func (r *resetCommand) keepCurrent(plans []*adminpb.OffsetsPlan) ([]*adminpb.OffsetsPlan, error) {
 	var skipped []string
-	isKept := map[string]bool{} // by topic, in all plans
+	isKept := map[string]bool{} // by topic: whether any plan has a committed offset for it
 	for _, plan := range plans {
 		if plan.GetCreatesGroup() {
 			return nil, usererror.Errorf("there is no group %q", plan.GetGroup())
@@ -205,7 +205,7 @@ func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string, need
 	}
 	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		hasOffsets := g.Lag != nil
-		if !hasOffsets { // its partitions may be offline
+		if !hasOffsets { // the lag is also unknown if the group's partitions are offline, so ask for the offsets
 			listed, err := cli.Call(ctx, api.ListOffsets, &adminpb.ListOffsetsRequest{Group: g.GetGroup(), Broker: wantsBroker})
 			if err != nil && status.Code(err) != codes.NotFound {
 				return nil, err

@@ -71,7 +71,7 @@ func (r *resetCommand) planFromFile(ctx context.Context, api cli.API) (plans []*
 		progress.Add(1)
 	}
 	progress.Clear()
-	var others []string // may be misspelt
+	var others []string // the file's other groups; report them, because their ids may be misspelt
 	for id := range offsets {
 		others = append(others, strconv.Quote(id))
 	}

@@ -55,7 +55,7 @@ func (p Plan) setMinISR(ctx context.Context, cluster kmsg.Requestor, isDue func(
 	return nil
 }
 
-// setCordons tries all brokers, and returns the first error.
+// setCordons sets the cordoned log folders of each broker to dirs. It continues after an error, and returns the first one.
 func setCordons(ctx context.Context, cluster kmsg.Requestor, brokers []int32, dirs string) (first error) {
 	for _, id := range brokers {
 		err := retry(ctx, func() error {
@@ -69,7 +69,7 @@ func setCordons(ctx context.Context, cluster kmsg.Requestor, brokers []int32, di
 }
 
 func (p Plan) assign(ctx context.Context, cluster kmsg.Requestor) error {
-	// An empty value also overrides a cordon in server.properties, which a deletion would leave in force.
+	// Lift the cordons by setting an empty value. Deleting the setting would leave a cordon from server.properties in force.
 	if err := setCordons(ctx, cluster, p.Uncordon, ""); err != nil {
 		return err
 	}

@@ -46,11 +46,11 @@ type Topic struct {
 	Name              string
 	OldFactor, Factor int
 	OldMinISR, MinISR int
-	Replicas          map[int32][]int32 // in the end, by partition
+	Replicas          map[int32][]int32 // the replicas of each partition once the plan is done
 	Moving            []int32           // the partitions that are not in place yet
 
-	toAssign []int32           // the partitions of Moving that Kafka is not moving there already
-	settings map[string]string // of a new topic
+	toAssign []int32           // the partitions of Moving that Kafka is not already reassigning to the planned replicas
+	settings map[string]string // the topic's settings, if the plan creates it
 }
 
 // IsNew reports whether the plan creates the topic.
@@ -137,7 +137,7 @@ func (g Goal) planCreation(name string) (Topic, error) {
 		t.settings["compression.type"], t.settings["unclean.leader.election.enable"] = "uncompressed", "false"
 	}
 	number := func(key string) int {
-		n, _ := strconv.Atoi(g.Settings[key]) // 0 after an error
+		n, _ := strconv.Atoi(g.Settings[key]) // a missing or invalid value counts as 0
 		return n
 	}
 	partitions, segmentBytes := number(prefix+"num.partitions"), g.Settings[prefix+"segment.bytes"]

@@ -46,8 +46,8 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 	}
 	if existing != nil && (f.IgnoreFormatted || f.Auto) {
 		if f.ClusterID != "" && existing.ClusterID != f.ClusterID {
-			// The folder and the flag name different quorums, and kcoord cannot tell which is the newer one. So refuse: a quorum
-			// that has been replaced would serve old offsets.
+			// The folder and --cluster-id name different quorums, and kcoord cannot tell which is the newer one. Refuse, because
+			// the folder's quorum may have been replaced, and this node would then serve old offsets.
 			return usererror.Errorf("the data folder %[1]s is formatted for node %[2]d of cluster %[3]s, but --cluster-id is %[4]s: "+
 				"if you have recovered or restored another node, do not start this one (https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#start-the-new-quorum); "+
 				"otherwise use --cluster-id %[3]s and keep the folder, which may have the only copy of the data",
@@ -78,7 +78,7 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 	return printMembership(m)
 }
 
-// printChanges returns a function that prints a reason on stderr, unless it is the same as before.
+// printChanges returns a function that prints an error on stderr, unless its text is the same as in the previous call.
 func printChanges(what string) func(reason error) {
 	last := ""
 	return func(reason error) {
@@ -118,7 +118,7 @@ func (f *storageFormatCommand) membership(c config.Config) (m datafolder.Members
 		return m, usererror.Errorf("set the id of the quorum with --cluster-id: run kcoord storage info on one of its nodes, or kcoord storage random-uuid for a new quorum")
 	case f.InitialControllers == nil:
 		return m, nil
-	case strings.Contains(*f.InitialControllers, "$"): // the folder would keep the text as a host
+	case strings.Contains(*f.InitialControllers, "$"): // an unexpanded variable would be stored in the data folder as a host name
 		return m, usererror.Errorf("--initial-controllers %q: kcoord does not expand variables: write the value itself", *f.InitialControllers)
 	}
 	if m.InitialVoters, err = datafolder.ParseVoters(*f.InitialControllers); err != nil {

@@ -32,8 +32,8 @@ type broker struct {
 	advertised []endpoint  // Kafka's default if the key is not set
 	protocols  [][2]string // the protocol map in its order; Kafka's default if the key is not set
 	clients    []listener
-	ports      []int             // those that the file names, and those that init has chosen
-	copied     map[string]string // the settings that kcoord cannot read from the file, because it lacks their variables or the move changes them
+	ports      []int             // the ports that the file names, and those that init has chosen
+	copied     map[string]string // the settings to copy into kcoord.yaml, because they use the broker's variables or the move to loopback changes them
 }
 
 // endpoint is an entry of listeners or advertised.listeners.
@@ -49,7 +49,7 @@ type listener struct {
 	bound, advertised config.Address
 	loopback          config.Address // where the broker listens after the move
 	protocol          config.Protocol
-	mechanism         string // with which kcoord's account can log in
+	mechanism         string // a SASL mechanism with which kcoord's account can log in
 	clientAuth        string // empty unless the listener asks for certificates
 	tls               []value
 }
@@ -284,7 +284,7 @@ func (b *broker) readTLS(l *listener) {
 		"ssl.keystore.key", "ssl.keystore.password", "ssl.key.password", "ssl.enabled.protocols", "ssl.cipher.suites")
 
 	auth := b.getFor(*l, "ssl.client.auth")
-	if l.protocol == config.SASLSSL { // KIP-684
+	if l.protocol == config.SASLSSL { // such a listener ignores the general ssl.client.auth (KIP-684)
 		auth = b.get(l.ownKey("ssl.client.auth"))
 	}
 	switch text := strings.ToLower(auth.text); text {
@@ -301,7 +301,7 @@ func (b *broker) readTLS(l *listener) {
 
 const truststoreKey, trustedTextKey = "ssl.truststore.location", "ssl.truststore.certificates"
 
-// readStore adds the values of a store to a listener. The store is either a file or PEM text.
+// readStore adds the settings of a key store or trust store to l.tls. The store is either a file or PEM text.
 func (b *broker) readStore(l *listener, page, fileKey, textKey string, otherKeys ...string) {
 	switch file := b.getFor(*l, fileKey); {
 	case file.text == "" && b.getFor(*l, textKey).text == "":

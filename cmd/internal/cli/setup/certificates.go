@@ -56,7 +56,7 @@ func (p *Plan) planCertificates() error {
 	p.node.hasNodeName = slices.ContainsFunc(certificate.URIs, func(u *url.URL) bool { return u.String() == nodeName })
 	p.copy(node, nodeFile)
 	p.copy(authority, quorumCAFile)
-	p.replaced = nil // a failed check must not restore these two, because the old ones may have expired
+	p.replaced = nil // a failed check must not restore the old node certificate and authority, which may have expired
 	if p.broker.hasTLS() {
 		ca := cmp.Or(p.options.CA, firstFile(installed(brokerCAFile)))
 		if ca == "" {

@@ -18,7 +18,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// The pages that errors name.
+// These are the pages of the manual that error messages link to.
 const (
 	manual          = "https://github.com/kcoord/kcoord/blob/main/docs/"
 	productionPage  = manual + "start/production.md#before-you-begin"

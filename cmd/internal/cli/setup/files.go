@@ -44,7 +44,7 @@ const packagedSettings = "3bb5256be0252c2278e5c59250cc1111080d616ab47dda1945d33c
 type file struct {
 	path     string
 	content  []byte
-	uid, gid int // -1: root's
+	uid, gid int // -1 means root
 	mode     fs.FileMode
 }
 
@@ -62,7 +62,7 @@ func (f file) write() error {
 	return os.Rename(temporary.Name(), f.path)
 }
 
-// readIfExists returns nil only for a missing file.
+// readIfExists returns the content of a file, or nil if the file does not exist. The content of an empty file is not nil.
 func readIfExists(path string) ([]byte, error) {
 	content, err := textfile.Keys.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -75,7 +75,7 @@ func readIfExists(path string) ([]byte, error) {
 
 // record is the state that a run of kcoord init saves for later runs.
 type record struct {
-	Checksums  map[string][]string `json:"checksums"` // of all that init has written to a path
+	Checksums  map[string][]string `json:"checksums"` // by path: the checksums of all versions that init has written
 	Lines      []line              `json:"lines"`
 	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
 	Joined     *joined             `json:"joined,omitempty"`

@@ -17,7 +17,7 @@ type line struct {
 	Key    string `json:"key"`
 	Move   string `json:"move"`
 	Back   string `json:"back"`
-	WasSet bool   `json:"wasSet"` // otherwise Back spells out what applied without the key
+	WasSet bool   `json:"wasSet"` // if false, the file did not set the key, and Back is the value that applied by default
 }
 
 // lines returns the changes of the broker's settings that move its client listeners to a loopback address. issuer is a

@@ -25,14 +25,14 @@ import (
 // Machine is the computer that init sets up.
 type Machine struct {
 	root     string // precedes the paths of the system; empty except in tests
-	folder   string // has the certificates
+	folder   string // the folder with the certificates that the operator provides
 	names    []string
 	operator string // the caller of sudo, or ""
-	program  string // this kcoord
+	program  string // the path of the running kcoord executable
 	// run runs a command as the given user, or as root if the user is nil. If out is not nil, it writes the command's output to
 	// out. Otherwise it returns the output.
 	run func(ctx context.Context, as *syscall.Credential, out io.Writer, command ...string) (string, error)
-	// inquire is quorumsetup.Inquire.
+	// inquire asks other machines for a running quorum. Outside tests, it is quorumsetup.Inquire.
 	inquire func(ctx context.Context, q config.Quorum, clusterID string) (*quorumsetup.Running, error)
 }
 

@@ -25,7 +25,7 @@ import (
 // Options are the choices that the operator passes to `kcoord init`.
 type Options struct {
 	Nodes      []string
-	Join       bool // the quorum exists
+	Join       bool // the machine must join a running quorum; it is an error if none answers
 	Properties string
 	Unit       string
 	CA         string
@@ -46,7 +46,7 @@ type Plan struct {
 	record  record
 
 	kcoord, brokerUser *syscall.Credential
-	service, brokers   unit // kcoord's, and the broker's
+	service, brokers   unit // the systemd units of kcoord and of the broker
 
 	broker       *broker
 	isFormatted  bool
@@ -56,13 +56,13 @@ type Plan struct {
 
 	steps    []step
 	changed  []string // the files that the steps write
-	replaced []file   // those of them that exist, with their present content
+	replaced []file   // the files in changed that already exist, with their present content
 	kept     []string // the files that differ from init's, because a person has edited them
-	err      error    // the first file that could not be read
+	err      error    // the error of the first file that could not be read
 }
 
 type step struct {
-	text string // for the plan
+	text string // describes the step in the printed plan
 	run  func(ctx context.Context, out io.Writer) error
 }
 
@@ -180,7 +180,7 @@ func (p *Plan) planGroups(ctx context.Context) error {
 				return usererror.Errorf("the user kcoord cannot read %s: add it to the group %d, which is not in /etc/group", path, id)
 			}
 			// Add kcoord only to a group that the broker's user is in. That user may be able to edit the broker's settings, and
-			// so name any file.
+			// could otherwise name any file there to get kcoord added to the file's group.
 			if p.brokerUser.Uid != 0 && id != p.brokerUser.Gid && !slices.Contains(p.brokerUser.Groups, id) {
 				return usererror.Errorf("the user kcoord cannot read %s, and the broker is not in the group %s: give the file the broker's group, or add kcoord to that group yourself", path, group.Name)
 			}
@@ -249,7 +249,8 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 	if firstFile(p.paths.own(tokensFile)) == "" {
 		p.install(p.ownFile(tokensFile, ""))
 	}
-	// The empty line ends the last line of server.properties, if that lacks a line break.
+	// The operator appends these files to server.properties. So each begins with a line break, in case server.properties does not
+	// end with one.
 	p.install(p.ownFile(moveFile, "\n# kcoord has the ports for clients. These lines override those above.\n"+moveText(p.record.Lines)))
 	p.install(p.ownFile(backFile, "\n# The broker has its ports again. These lines override those above.\n"+backText(p.record.Lines)))
 	return nil
@@ -275,7 +276,7 @@ func (p *Plan) password(installed string) (password string, err error) {
 	switch {
 	case where != "":
 		password, err = textfile.Read(where)
-	case installed != "" && p.isFormatted: // otherwise it may have failed the check
+	case installed != "" && p.isFormatted: // before the folder is formatted, the installed password may be one that failed kcoord check
 		return installed, nil
 	default:
 		where = "your answer"
@@ -325,7 +326,7 @@ func (p *Plan) install(f file) {
 	p.record.add(f)
 	p.changed = append(p.changed, f.path)
 	p.steps = append(p.steps, step{verb + " " + f.path + ".", func(context.Context, io.Writer) error {
-		if folder := filepath.Dir(f.path); firstFile(folder) == "" { // that of a drop-in; kcoord's umask would hide it from other users
+		if folder := filepath.Dir(f.path); firstFile(folder) == "" { // a drop-in's folder may be missing; chmod it, because the umask would hide it from other users
 			if err := cmp.Or(os.Mkdir(folder, 0o755), os.Chmod(folder, 0o755)); err != nil {
 				return err
 			}
@@ -337,7 +338,7 @@ func (p *Plan) install(f file) {
 // planService starts kcoord, and ties the broker to it.
 func (p *Plan) planService(context.Context) error {
 	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
-	if !p.awaitsMove() && (p.steps != nil || !p.isFormatted || !p.service.isActive()) { // the check needs the broker
+	if !p.awaitsMove() && (p.steps != nil || !p.isFormatted || !p.service.isActive()) { // kcoord check needs a running broker
 		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed (`kcoord rights` prints the commands for all rights)", kcoord)
 		if p.isFormatted && p.replaced != nil {
 			p.steps[len(p.steps)-1].restoreOnFailure(p.replaced)
@@ -361,8 +362,8 @@ func (p *Plan) planService(context.Context) error {
 	case !p.awaitsMove() && (!isEnabled || !p.service.isActive()):
 		p.command("Enable and start kcoord.", nil, "see `journalctl -u kcoord`", reload, []string{"systemctl", "enable", "--now", kcoordUnit})
 	}
-	// Check that kcoord is still running before the broker is tied to it. systemd stops a broker that is tied to an inactive
-	// unit.
+	// Check that kcoord is still running before the broker's unit is bound to it with BindsTo=. If kcoord were inactive, systemd
+	// would stop the broker.
 	isTied := slices.Contains(strings.Fields(p.brokers["BindsTo"]), kcoordUnit)
 	if !isTied && !p.awaitsMove() {
 		p.command("", nil, "see `journalctl -u kcoord`", []string{"systemctl", "is-active", kcoordUnit})

@@ -17,7 +17,7 @@ const adminPort, httpPort, quorumPort, portStep = 9094, 9095, 9096, 100
 
 // node contains the values for kcoord's settings that do not come from the broker's file.
 type node struct {
-	hosts      []string // of all nodes
+	hosts      []string // the hosts of all nodes
 	host       string
 	brokerUser string
 
@@ -26,7 +26,7 @@ type node struct {
 	account, password     string
 	hasAccountCertificate bool
 
-	hasNodeName bool    // its certificate has nodeName
+	hasNodeName bool    // the node's certificate has the alternative name nodeName
 	joined      *joined // nil for the first machines of a quorum
 }
 
@@ -102,9 +102,9 @@ func (n node) address(host string) string { return config.Address{Host: host, Po
 // nodeName is the alternative name with which certificates.sh marks a node's certificate.
 const nodeName = "urn:kcoord:node"
 
-// principals returns the principals that may act as nodes of the quorum. They include machines that join later only if the
-// certificate authority marks the certificates of nodes with nodeName. Its signature alone is not enough, because it may have
-// issued other certificates too.
+// principals returns the principals that may act as nodes of the quorum: one for each known host, and nodeName if this node's
+// certificate has it. Only nodeName admits machines that join later. The authority's signature alone does not identify a node,
+// because the authority may have issued other certificates too.
 func (n node) principals() (all []string) {
 	for _, host := range n.hosts {
 		all = append(all, principalOf(host))
@@ -232,7 +232,7 @@ func upstreamSettings(b *broker, n node, at paths) []setting {
 
 func quorumSettings(b *broker, n node, at paths) []setting {
 	bootstrap := n.voters()
-	if n.joined != nil { // any of them may be the one that runs
+	if n.joined != nil { // a joining node lists all hosts, because it does not know which of them are running
 		bootstrap = n.hosts
 	}
 	return []setting{

@@ -65,8 +65,8 @@ type owners struct {
 }
 
 type refusals struct {
-	Groups     *int32 `yaml:"groups"`      // whose transactional commits kcoord refuses
-	OldClients *int32 `yaml:"old_clients"` // that this node refuses
+	Groups     *int32 `yaml:"groups"`      // the number of groups whose transactional commits kcoord refuses
+	OldClients *int32 `yaml:"old_clients"` // the number of old clients that this node has refused
 }
 
 // findings counts the groups that have findings, and gives the age of this result. It leaves out accidents in which one command
@@ -93,7 +93,7 @@ type problem struct {
 	DismissCommand string `yaml:"dismiss_command,omitempty"`
 }
 
-// groupID may contain any characters.
+// groupID is a group id in the report. It has its own YAML encoding, because it may contain any characters.
 type groupID string
 
 // MarshalYAML always uses quotes. Otherwise some names, such as "<<", would not stay strings.

@@ -33,7 +33,7 @@ const (
 type screen struct {
 	style  table.Style
 	isWide bool   // nothing is cut or left out
-	flags  string // that the printed commands need
+	flags  string // the connection flags that the user must add to the printed commands
 }
 
 func (s screen) width() int { return max(cmp.Or(s.style.Width, defaultWidth), minWidth) }
@@ -72,7 +72,8 @@ func (s screen) summaryLines(r *report) (lines []string) {
 	return lines
 }
 
-// fit gives the last part of a long row its own line, because that part is an address.
+// fit fits a row to the width of the screen. If the row is too long, its part after the last comma moves to a second line. That
+// part is an address, which should not be cut off.
 func (s screen) fit(line string) []string {
 	last := strings.LastIndex(line, ", ")
 	if last < 0 || s.height([]string{line}) == 1 {

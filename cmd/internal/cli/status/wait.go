@@ -27,7 +27,7 @@ const (
 	// steadyRounds is the number of consecutive rounds that must have the same result. One round is not enough: a dead voter
 	// counts as silent only after five seconds, and a broker still looks healthy just after its shutdown has begun.
 	steadyRounds = 6
-	// minTimeout leaves time for these rounds.
+	// minTimeout is the lowest allowed --timeout. It leaves time for steadyRounds rounds.
 	minTimeout = 10 * time.Second
 )
 
@@ -131,7 +131,7 @@ func (w *waiter) round(ctx context.Context) (obstacle, err error) {
 		switch s := grpcstatus.Convert(err); {
 		case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Unavailable && strings.Contains(s.Message(), "Error while dialing"):
 			obstacle = fmt.Errorf("no kcoord responds on %s", w.flags.Admin)
-		case usererror.Is(err): // it must last, because the operator may have restarted the broker just now
+		case usererror.Is(err): // this error ends the wait only if it persists, because the operator may have just restarted the broker
 			obstacle = err
 		case s.Code() == codes.Unavailable:
 			obstacle = w.flags.ConvertError(err)
@@ -159,7 +159,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return reason, nil
 	}
 	for _, f := range c.GetPathFaults() {
-		if !f.GetBypass() { // that lasts until the last broker has restarted
+		if !f.GetBypass() { // do not wait for a bypass to end, because it lasts until the last broker has restarted
 			return strings.Replace(f.GetText(), "Clients", "clients", 1), nil
 		}
 	}
@@ -192,8 +192,9 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	return "", nil
 }
 
-// checkOwnsNothing stops a rolling restart that would send kcoord's clients to the brokers' own coordinators. That can happen
-// after a tool has restored the old server.properties.
+// checkOwnsNothing fails if the broker holds a client port while kcoord still owns groups or transactional ids. That can happen
+// after a tool has restored the old server.properties. The error stops a rolling restart that would send kcoord's clients to the
+// brokers' own coordinators.
 func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	if len(w.portsAtBroker) == 0 {
 		return nil

@@ -11,8 +11,9 @@ import (
 
 // verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.
 //
-// More waiting would add no replica. So verdict returns a refusal for partitions that the restart may stop, unless the operator
-// allows their topics. Partitions with one replica are listed but cause no refusal, because their outage is intended.
+// If the restart may stop some partitions, verdict returns a refusal, because waiting longer would not give them another replica.
+// The operator can allow the outage of their topics. Partitions with one replica are listed but cause no refusal, because their
+// outage is intended.
 func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	var lines, refused []string
 	for _, risk := range []struct {
@@ -44,7 +45,7 @@ func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	return strings.Join(append([]string{"Recovered: " + w.evidence()}, lines...), "\n"), refusal
 }
 
-// evidence says on what the verdict rests.
+// evidence describes the facts behind the verdict, such as "all replicas of 3 partitions are in sync".
 func (w *waiter) evidence() string {
 	text := "all replicas of " + count(w.partitions, "partition") + " are in sync"
 	if w.partitions == 0 {

@@ -73,7 +73,7 @@ func listIDs(ctx context.Context, api cli.API, pattern string) (ids []string, _ 
 // idsOfGroup returns the transactional ids that are known to belong to a group. Some may be missing, because an ordinary commit
 // does not store its transactional id.
 func idsOfGroup(ctx context.Context, api cli.API, group string) ([]string, error) {
-	const ofStreams = `-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}-[0-9]+` // the process and the thread
+	const ofStreams = `-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}-[0-9]+` // the process id and thread number that Kafka Streams appends to the group id
 	ids, err := listIDs(ctx, api, regexp.QuoteMeta(group)+ofStreams)
 	if err != nil {
 		return nil, err

@@ -53,8 +53,8 @@ func printHanging(a *cli.AdminFlags, resp *adminpb.FindHangingResponse) error {
 	return incomplete
 }
 
-// hangingAdvice returns a command that aborts each hanging transaction. If kcoord may have committed a transaction, the advice has
-// only the flags that identify it, so that the operator chooses between commit and abort.
+// hangingAdvice returns the advice for hanging transactions, with an abort command for each. For a transaction that kcoord may
+// have committed, it gives only the flags that identify the transaction, so that the operator chooses between commit and abort.
 func hangingAdvice(hanging []*adminpb.HangingTransaction) (text string) {
 	var aborts, doubts strings.Builder
 	for _, x := range hanging {

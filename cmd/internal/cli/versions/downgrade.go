@@ -88,7 +88,7 @@ func (d *downgradeToCommand) Run(ctx context.Context) error {
 	})
 }
 
-// refusalOf returns why a plan needs force, or "".
+// refusalOf returns the reason why a plan needs --force, or "" if it does not.
 func refusalOf(plan *adminpb.DowngradePlan) string {
 	if len(plan.GetLosses()) > 0 {
 		return plan.GetRefusal() + ", as listed in the plan"

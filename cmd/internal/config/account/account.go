@@ -54,7 +54,8 @@ func handshake(u config.Upstream, openStores func(ssl.Settings) (*ssl.Stores, er
 	}, nil
 }
 
-// guard applies sidecar.broker.user.
+// guard returns the check that the broker's sockets belong to the user in sidecar.broker.user. The result is the zero value if
+// that setting is empty.
 func guard(u config.Upstream) (g upstream.Guard, err error) {
 	if u.BrokerUser == "" {
 		return g, nil

@@ -16,8 +16,8 @@ type SharedPort struct {
 	upstream string
 	user     localuser.User
 
-	// These fields cache the latest probe, and only Inspect uses them. A socket never changes its protocol, and the broker logs
-	// each probe that uses the wrong protocol.
+	// These fields cache the result of the latest probe, and only Inspect uses them. The cache keeps the broker from logging an
+	// error for each probe with the wrong protocol. It stays valid, because a socket never changes its protocol.
 	probed  localuser.Socket
 	mistake error
 }
@@ -35,7 +35,8 @@ func (p *SharedPort) Moved() (localuser.Socket, bool) {
 	return s, exists && s.BelongsTo(p.user) == nil
 }
 
-// Finding tells where the broker listens. Both booleans are false while it is down.
+// Finding tells where the broker listens: at the upstream address (HasMoved), or still on the shared port (BrokerHasPort). Both
+// are false while the broker is down.
 type Finding struct {
 	HasMoved, BrokerHasPort bool
 	// Mistake is a problem that only the operator can correct, or nil.

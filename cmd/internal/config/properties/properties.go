@@ -102,7 +102,7 @@ func unescape(s string) (string, error) {
 		}
 		i++
 		if s[i] == 'u' {
-			var units []uint16 // a character may consist of two
+			var units []uint16 // UTF-16 code units; a surrogate pair has two
 			for i--; strings.HasPrefix(s[i:], `\u`); i += len(`\u0000`) {
 				digits := s[i+2 : min(i+6, len(s))]
 				n, err := strconv.ParseUint(digits, 16, 16)

@@ -37,7 +37,7 @@ func NodeIDOfHost(c config.Config) int32 {
 func Discover(ctx context.Context, c config.Config, m datafolder.Membership, waiting func(error)) ([]datafolder.Voter, error) {
 	c.Quorum.Advertise = ownAddress(c)
 	switch position := slices.Index(c.Quorum.BootstrapServers, c.Quorum.Advertise); {
-	case position < 0: // it may be the first node under another name, and then no node would begin the quorum
+	case position < 0: // refuse: this may be the first node under another name, and then no node would begin the quorum
 		return nil, usererror.Errorf("quorum.bootstrap.servers lacks the address of this node, %s: list all nodes, spelled as in their quorum.advertise", c.Quorum.Advertise)
 	case position > 0:
 		return nil, nil

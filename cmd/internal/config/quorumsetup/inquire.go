@@ -89,7 +89,7 @@ func agree(addresses []string, answers []quorum.Answer, errs []error) (found *Ru
 	return found, nil
 }
 
-// dialingPort returns a quorum port that serves nothing.
+// dialingPort returns a quorum port that is only used to connect to other nodes. It serves no requests.
 func dialingPort(c config.Config) (*controller.Port, error) {
 	options, err := PortOptions(c, ssl.Open, zerolog.Nop())
 	if err != nil {

@@ -52,7 +52,7 @@ func ParseDuration(value string) (time.Duration, error) {
 // cutTerm parses the number and the unit with which a text begins.
 func cutTerm(text string) (length time.Duration, rest string, ok bool) {
 	m := durationTerm.FindStringSubmatch(text)
-	if m == nil || m[2] == "M" { // minutes in some tools, and months in others
+	if m == nil || m[2] == "M" { // refuse M, which means minutes in some tools and months in others
 		return 0, "", false
 	}
 	number, unit := strings.TrimSpace(m[1]), units[strings.ToLower(m[2])]

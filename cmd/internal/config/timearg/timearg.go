@@ -48,7 +48,7 @@ var (
 	errNoSuchTime = errors.New("is not in the calendar: check the month, the day and the time of day")
 
 	negativeOffset = regexp.MustCompile(`^-\d\d?(:?\d\d)?$`)
-	westernOffset  = regexp.MustCompile(`^-((0?\d|1[0-2])(:?00)?|0?[239]:?30)$`) // those that exist
+	westernOffset  = regexp.MustCompile(`^-((0?\d|1[0-2])(:?00)?|0?[239]:?30)$`) // the negative UTC offsets that real zones have
 	rangeEnd       = regexp.MustCompile(`(?i)^((to|until|-) |[–—] ?|-\d\d?:\d\d:)\d|^-\d[\d:]* ?[ap]m`)
 )
 
@@ -138,9 +138,9 @@ func mayBeRange(parts map[string]string) bool {
 	switch {
 	case !negativeOffset.MatchString(zone):
 		return rangeEnd.MatchString(zone)
-	case parts["hour"] == "": // "Sep 1-3". With a colon, the zone and a time of day in UTC give the same instant
+	case parts["hour"] == "": // "Sep 1-3" is a range. "Sep 1-03:00" is not, and means the same instant as a zone or as a time of day
 		return !strings.Contains(zone, ":")
-	case parts["second"] != "" && parts["day"] != "": // as programs print it
+	case parts["second"] != "" && parts["day"] != "": // a date with seconds and a negative offset is what programs print
 		return false
 	}
 	return !westernOffset.MatchString(zone) || isAttached && parts["iso"] == "" && parts["second"] == ""
@@ -162,7 +162,7 @@ func dateOf(parts map[string]string, now time.Time) (time.Time, bool) {
 	date := in(number(parts["year"]))
 	if parts["year"] == "" {
 		for year := now.Year() - 1; year <= now.Year()+1; year++ {
-			if !in(year).After(today.Add(day)) { // the zone may be a day ahead
+			if !in(year).After(today.Add(day)) { // allow tomorrow, because the time's zone may be a day ahead
 				date = in(year)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 // lineage identifies the log that a backup comes from, and records how far that log had advanced.
 type lineage struct {
-	saves map[string]uint64 // by the key of each Marker
+	saves map[string]uint64 // the backup count of each Marker, by the Marker's key
 	ends  map[storage.ShardID]storage.Offset
 
 	ledger        []byte

@@ -29,7 +29,7 @@ type Marker struct {
 
 	mu      sync.Mutex
 	saves   uint64
-	log     storage.Log // it stays open, because Open would wait for the record of a save that has given up
+	log     storage.Log // stays open between saves, because a new Open would block until the record of an abandoned save is durable
 	end     storage.Offset
 	durable *wait.Durable[storage.Offset]
 }

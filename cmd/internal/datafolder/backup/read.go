@@ -35,7 +35,7 @@ type Description struct {
 	Source   `yaml:",inline"`
 	Contents `yaml:",inline"`
 	Bytes    int64  `yaml:"bytes"`
-	SHA256   string `yaml:"sha256"` // of the whole file
+	SHA256   string `yaml:"sha256"` // the checksum of the whole file
 }
 
 // Verify reads a whole backup. It fails if the backup is truncated, damaged, or too new for this build.
