@@ -146,8 +146,8 @@ func (n *Node) Marker(partition int32, m group.Marker, reply func(group.Response
 	})
 }
 
-// writeGroupMarker writes a transaction marker to a shard of groups, as marker.Options.Group. If the shard refuses the marker,
-// the transaction has already ended, so this is not an error.
+// writeGroupMarker implements marker.Options.Group: it writes a transaction marker to a shard of groups. A refusal by the shard
+// does not count as an error, because it means that the transaction has already ended.
 func (n *Node) writeGroupMarker(partition int32, m marker.Marker, reply func(error)) {
 	n.Marker(partition, group.Marker{
 		Producer: int64(m.Producer.ID), Epoch: int16(m.Producer.Epoch), Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,
@@ -166,10 +166,11 @@ type inFlightCommits struct {
 	batches map[int64][]*commitBatch // by producer id, the oldest first
 }
 
-// commitBatch counts commits that the same markers wait for. Markers wait for all earlier batches, too.
+// commitBatch counts the in-flight commits of a producer that began between two of its markers. The markers of a batch wait for
+// its commits, and for those of all earlier batches.
 type commitBatch struct {
 	inFlight int
-	markers  []func() // if there are any, later commits begin a new batch
+	markers  []func() // the waiting markers; once there is one, later commits begin a new batch
 }
 
 // begin counts a new commit as in flight. When the commit is done, the caller passes the result to the method end.

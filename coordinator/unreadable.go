@@ -12,10 +12,10 @@ type unreadableLog struct {
 	entity string // "group" or "transactional id"
 
 	mu     sync.Mutex
-	logged map[string]map[string]bool // id → key
+	logged map[string]map[string]bool // the logged records, by id and then by record key
 }
 
-// add is called each time that an unreadable record is read.
+// add logs an unreadable record, unless it has logged that record before.
 func (u *unreadableLog) add(id string, key []byte, problem error) {
 	u.mu.Lock()
 	if u.logged == nil {

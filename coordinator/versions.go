@@ -62,8 +62,8 @@ func (n *Node) transactionVersion(f upgrade.Finalized) int16 {
 	return min(max(1, n.o.Txn.TransactionVersion), f.Levels[metadataversion.TransactionVersion])
 }
 
-// groupConfigOf returns the settings of a shard of groups. It serves consumer groups only while it may write their
-// records.
+// groupConfigOf returns the settings of the i-th shard of groups. They enable consumer groups only while the shard's record
+// versions can store such groups.
 //
 // REQUIRES: the shard's lock held.
 func (n *Node) groupConfigOf(i int) group.Config {
@@ -87,7 +87,7 @@ func (n *Node) checkServed(req group.Request) error {
 		n.unservedGroups.remove(r.Group)
 	case group.ConsumerHeartbeat:
 		err := n.Versions.CheckConsumerGroups()
-		if err != nil && r.MemberEpoch >= 0 { // a member that leaves loses nothing
+		if err != nil && r.MemberEpoch >= 0 { // do not report a group for a member that is only leaving
 			n.unservedGroups.add(r.Group)
 		}
 		return err

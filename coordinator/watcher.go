@@ -19,7 +19,7 @@ func (n *Node) startWatcher() {
 	if !n.o.Watch && !n.o.WatchOnly || n.o.Cluster == nil {
 		return
 	}
-	sender, disconnect := n.o.Cluster() // its own connections, so that clients' lookups do not queue behind its fetches
+	sender, disconnect := n.o.Cluster() // separate connections, so that clients' lookups do not queue behind fetches
 	n.watcher = watcher.Start(watcher.Options{
 		Brokers: cluster.New(sender), History: n.history, Shards: len(n.groups), Owner: n.groupOwner, Check: n.owners.Check,
 		Catalog: n.o.Catalog, Space: n.o.Space, Log: n.o.Log,

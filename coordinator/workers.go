@@ -8,7 +8,7 @@ import "sync"
 type workers struct {
 	mu      sync.Mutex
 	queues  map[workerKey][]func() // a key is present while its worker runs
-	idle    []chan job             // of goroutines that wait for another key, the latest last
+	idle    []chan job             // the channels of the idle goroutines, the most recently used one last
 	running sync.WaitGroup
 	closed  bool
 }
@@ -17,7 +17,7 @@ type workers struct {
 // which costs about as much as its work.
 const maxIdleWorkers = 64
 
-// job starts an idle goroutine on a key. It contains the key and the first function to run.
+// job is the message that makes an idle goroutine the worker for a key. It contains the key and the first function to run.
 type job struct {
 	key workerKey
 	f   func()
@@ -29,8 +29,8 @@ type workerKey struct {
 	group string
 }
 
-// This method queues the function f. If the workers are closed and none is still running for the key, it calls f directly
-// instead.
+// run queues the function f for the worker of a key. After close, run calls f directly instead, unless that key's worker is still
+// running.
 func (w *workers) run(key workerKey, f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -9,13 +9,15 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// A producer cannot keep its producer id when its transactional id moves between kcoord and the broker: partitions would refuse
-// the markers of the owner with the lower coordinator epoch. So the new owner issues a new producer id, and a producerChange
-// lists the producers that may get it. All other producers of the old producer id are fenced.
+// A producer cannot keep its producer id when its transactional id moves between kcoord and the broker. The two have different
+// coordinator epochs, and partitions would refuse the markers with the lower one. So the new owner issues a new producer id. A
+// producerChange record lists the earlier producers that may get this id. All other producers with the old producer id are
+// fenced.
 //
 // Usually the id moves while the producer waits for a response that contains a producer id anyway. The record is then only needed
-// to answer retries. After any other move, the producer gets an abortable error. It then gets the new producer id in the response
-// to its abort (transaction version 2), or to an InitProducerId that names the old one (version 1, KIP-360).
+// to answer retries. If the id moves at any other time, the producer's next request gets an abortable error. In transaction
+// version 2, the producer then gets the new producer id in the response to its abort. In version 1, it gets the id from an
+// InitProducerId that names the old one (KIP-360).
 
 // Former is the last producer that a transactional id had before it moved between kcoord and the broker.
 type Former struct {
@@ -40,8 +42,8 @@ type producerChange struct {
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
 	At         time.Time `json:"at"`
 
-	// The following fields are kept in this record rather than in records of their own. If the transactional id had any other
-	// private record in kcoord's log, kcoord would count as its owner.
+	// The following fields are kept in this record rather than in records of their own, because they are also needed while the
+	// broker owns the transactional id. Any other private record about the id would make kcoord count as its owner.
 	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
@@ -50,8 +52,9 @@ type producerChange struct {
 	// Retired is set if an operator has retired the transactional id. It is the producer that the id had at the broker then
 	// (RetireID.AtBroker). A new producer may have started since, which ends the retirement: see entry.retired.
 	Retired *Producer `json:"retired,omitempty"`
-	// RetiredID is the producer id that the transactional id had at kcoord when an operator retired it. A later producer gets a
-	// new producer id, and a restore can fence that producer too. RetiredID tells such a fence apart from the retirement.
+	// RetiredID is the producer id that the transactional id had at kcoord when an operator retired it. A restore fences a
+	// producer in the same way as a retirement does. So a fenced id counts as retired only if its producer id is still RetiredID.
+	// A producer that starts after the retirement has a different producer id.
 	RetiredID ProducerID `json:"retiredID,omitempty"`
 	// LastUsed is when the transactional id was last used before kcoord gave it back to the broker, or before an operator retired
 	// it.
@@ -73,7 +76,7 @@ func (h *producerChange) followedBy(f Former) []Former {
 		return []Former{f}
 	}
 	all := append(slices.Clone(h.Formers), f)
-	if len(all) > maxFormers { // an idle producer has the oldest id
+	if len(all) > maxFormers { // keep the oldest element, because an idle producer still uses that id
 		all = slices.Delete(all, 1, 2)
 	}
 	return all
@@ -124,7 +127,7 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	case r.Action == ActAddOffsets:
 		return answered(mustInitialise(r.Version))
 	}
-	return answered(unknownProducerID) // for an abort: see call.TxnCodeFor
+	return answered(unknownProducerID) // for the code that an abort gets, see call.TxnCodeFor
 }
 
 // answerRetry answers a producer that repeats an InitProducerId or EndTxn, because the response of the id's previous coordinator
@@ -145,7 +148,7 @@ func decodeProducerChange(value []byte) *producerChange {
 		return nil
 	}
 	var h *producerChange
-	if json.Unmarshal(value, &h) != nil { // without it, the producer is fenced
+	if json.Unmarshal(value, &h) != nil { // an unreadable record counts as missing, which fences the former producer
 		return nil
 	}
 	return h

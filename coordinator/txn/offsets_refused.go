@@ -44,7 +44,7 @@ func (m RefusedMember) IsStale() bool {
 	return false
 }
 
-// words says why the member was refused.
+// words returns the reason for the refusal as text for people.
 func (m RefusedMember) words() string {
 	switch {
 	case m.Code == kerr.GroupIDNotFound.Code:

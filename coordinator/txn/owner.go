@@ -14,8 +14,8 @@ func (m *Machine) Owns(id string) bool {
 	return e != nil && e.Stored && e.own.Move() == nil
 }
 
-// Admit is part of machine.Admitter. It checks whether kcoord or the broker owns the id, but only for requests from clients and
-// operators.
+// Admit is part of machine.Admitter. It checks whether kcoord or the broker owns the id. It checks only requests from clients and
+// operators, and admits all others.
 func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	id, one := req.Entity()
 	if !one || m.Owns(id) {

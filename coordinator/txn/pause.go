@@ -6,7 +6,7 @@ package txn
 // A pause is soft state. If the marker is still missing after a restart, the node retires the producer id.
 type Pause struct {
 	TransactionalID string
-	// End ends one earlier Pause.
+	// End is true if the request ends one earlier Pause, instead of beginning a new one.
 	End bool
 }
 

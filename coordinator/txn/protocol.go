@@ -11,7 +11,7 @@ type protocol int8
 
 const (
 	protocolUnknown protocol = iota
-	protocolNone             // all producers are fenced
+	protocolNone             // the id has no producer, because all are fenced
 	protocolV1
 	protocolV2
 )
@@ -26,9 +26,9 @@ func protocolOf(version int16) protocol {
 // protocol returns the transaction version of the id's producer. It is valid even if the id is not in memory.
 func (e *entry) protocol() protocol { return cmp.Or(e.seenProtocol, e.storedProtocol) }
 
-// provenProtocol returns the producer's transaction version, as far as a record proves it. An aborted transaction proves nothing:
-// after a timeout or a fence, the record has the coordinator's version whatever the producer uses, and the next Init keeps that
-// value.
+// provenProtocol returns the producer's transaction version if the record t proves it, and otherwise protocolUnknown. An aborted
+// transaction proves nothing. After a timeout or a fence, the record has the coordinator's transaction version, even if the
+// producer uses another one. The next Init keeps that value.
 func provenProtocol(t *state.Txn) protocol {
 	if t.Status == state.Empty && t.Producer.Epoch.Fences() {
 		return protocolNone

@@ -49,8 +49,9 @@ func (ListUses) Entity() (string, bool) { return "", false }
 func (n MoveNotes) IsRetired(current Producer) bool { return n.Retired != nil && *n.Retired == current }
 
 // LastUseAtBroker returns when a transactional id that the broker owns was last used, or zero if that is unknown. The arguments
-// are what the broker reports: the id's current producer, and when its latest transaction began. The broker forgets that time at
-// each InitProducerId. If kcoord has sent that request itself, the result is the time that kcoord has stored.
+// are what the broker reports: the id's current producer, and when its latest transaction began. Normally the result is began.
+// But each InitProducerId makes the broker forget that time. If the latest InitProducerId came from kcoord itself, the result is
+// the time that kcoord has stored (LastUsed).
 func (n MoveNotes) LastUseAtBroker(current Producer, began time.Time) time.Time {
 	if began.IsZero() && (n.IsRetired(current) || n.NeedsKcoord && current == n.Next) {
 		return n.LastUsed
@@ -81,8 +82,8 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 	return Result{none}
 }
 
-// retired returns nil unless the transactional id is retired. For a retired id, it returns the current producer id and epoch,
-// whether kcoord or the broker owns the id. h may be nil.
+// retired returns the current producer id and epoch of a retired transactional id, whether kcoord or the broker owns the id. It
+// returns nil if the id is not retired. h may be nil.
 func (e *entry) retired(h *producerChange) *Producer {
 	switch {
 	case h == nil || h.Retired == nil:

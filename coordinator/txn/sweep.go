@@ -15,9 +15,9 @@ type Check struct{ TransactionalID string }
 // Entity is part of Request.
 func (r Check) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// ShareCalendar sets the function that tells the machine how long to wait until a retention time has certainly passed. After a
-// jump of the wall clock, that wait can be longer than the time until end. Like the current time, the function's result is an
-// input of the machine.
+// ShareCalendar sets the function with which the machine computes expiry times. The function gets a retention time and its end by
+// the wall clock, and returns how long to wait until the retention time has certainly passed. After a jump of the wall clock,
+// that wait can be longer than the time until end. Like the current time, the function's result is an input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
@@ -42,8 +42,8 @@ func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bo
 func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	t := s.First()
 	switch {
-	case !t.Of.InMemory && s == &m.aborts: // a timeout never waits for other checks
-		s.Postpone(t, m.now) // it fires again later if the id is unreadable
+	case !t.Of.InMemory && s == &m.aborts: // not Delegate, which could make a timeout wait for other checks
+		s.Postpone(t, m.now) // the timer fires again later if the id is unreadable
 		out.Effect(Check{t.Of.id})
 	case !t.Of.InMemory:
 		s.Delegate(t, m.now)

@@ -38,7 +38,7 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	default:
 		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version) + noteLevels(from.Levels, to.Levels.Lowered(from.Version))
 	}
-	// Unlike Info, Log writes at every log level.
+	// Use the method Log, because Info writes nothing if the log level is above info.
 	e := v.o.Log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", "versions").
 		Stringer("from", from.Version).Stringer("version", to.Version).Int64("epoch", to.Epoch)
 	if c.By != nil {

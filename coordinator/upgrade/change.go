@@ -54,7 +54,7 @@ type Change struct {
 // Result describes a change that was made, or planned.
 type Result struct {
 	From, To metadataversion.Target
-	Plan     *metadataversion.Plan // nil if the change cannot need a rewrite
+	Plan     *metadataversion.Plan // nil if the change is of a kind that never rewrites records
 	// Checkpoint is the folder of the checkpoint, "" if there is none.
 	Checkpoint      string
 	CheckpointBytes int64

@@ -52,29 +52,29 @@ type ledger struct {
 	LostEpochs             bool              `json:"lost_epochs,omitempty"` // see hasLostEpochs
 }
 
-// hasLostEpochs returns Finalized.HasLostEpochs. Once the result is true, it stays true.
+// hasLostEpochs computes the value of Finalized.HasLostEpochs. Once the result is true, it stays true.
 func (l *ledger) hasLostEpochs() bool {
 	deletes := func(r *Rewrite) bool { return r != nil && (r.plansDeletions || r.Deleted > 0) }
 	return l.LostEpochs || deletes(l.Rewrite) || deletes(l.Last)
 }
 
-// Rewrite is the stored progress of a rewrite. After a crash, the counts may lack the latest chunk of records.
+// Rewrite is the stored progress of a rewrite. After a crash, the counts may lack up to chunkRecords of the latest records.
 type Rewrite struct {
 	From            string            `json:"from"`
 	To              string            `json:"to"`
 	Release         string            `json:"release"` // the Kafka release that will read the records
 	Began           time.Time         `json:"began"`
 	Forced          bool              `json:"forced,omitempty"`
-	Checkpoint      string            `json:"checkpoint,omitempty"` // a folder
+	Checkpoint      string            `json:"checkpoint,omitempty"` // the folder of the checkpoint
 	CheckpointBytes int64             `json:"checkpoint_bytes,omitempty"`
-	Report          string            `json:"report,omitempty"`  // a file
+	Report          string            `json:"report,omitempty"`  // the file that lists the losses
 	Planned         int64             `json:"planned,omitempty"` // records to rewrite or delete
 	Done            []storage.ShardID `json:"done,omitempty"`    // finished shards
 	Rewritten       int64             `json:"rewritten"`
 	Deleted         int64             `json:"deleted"`
 	Lost            map[string]int64  `json:"lost,omitempty"` // number of records for each kind of loss
 
-	isLossless, plansDeletions bool // according to the plan; not stored
+	isLossless, plansDeletions bool // what the downgrade's plan has found; not stored
 }
 
 func (r *Rewrite) clone() *Rewrite {
@@ -108,8 +108,9 @@ type Finalized struct {
 	// PrefersCluster is true if requests from the tool kafka-features apply to the cluster by default, and not only to kcoord. It
 	// is false in data that older releases have created.
 	PrefersCluster bool
-	// ClusterHadGroupVersion is true if the cluster has had group.version turned on while a downgrade of the cluster to Kafka 3
-	// was still possible.
+	// ClusterHadGroupVersion is true if kcoord has seen group.version turned on in the cluster. It tells a cluster that has
+	// turned the feature off apart from an older one that never had it. The field is updated only while the cluster can still be
+	// downgraded to Kafka 3.
 	ClusterHadGroupVersion bool
 	// HasLostEpochs is true if a downgrade has ever deleted records. These records may have stored the epochs of consumer groups.
 	HasLostEpochs bool
@@ -297,7 +298,8 @@ func (l *ledger) hasMovesNote() bool { return l != nil && l.Features[movesFeatur
 // REQUIRES: v.mu held.
 func (v *Versions) store(l *ledger) error {
 	f, err := l.finalized()
-	if err == nil && v.o.CheckRoom != nil && v.ledger.Rewrite == nil { // a rewrite waits, because it stores its end only once
+	// During a rewrite, wait for disk space instead of failing, because the end of the rewrite is stored only once.
+	if err == nil && v.o.CheckRoom != nil && v.ledger.Rewrite == nil {
 		err = v.o.CheckRoom()
 	}
 	if err == nil {

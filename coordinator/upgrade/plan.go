@@ -49,7 +49,7 @@ func (v *Versions) PlanDowngrade(ctx context.Context, to metadataversion.Target,
 	return p.Plan(), nil
 }
 
-// latestOfKafka is like Compactor.Latest, without private records. No release of Kafka ever reads them.
+// latestOfKafka is like Compactor.Latest, but skips kcoord's private records, because no release of Kafka ever reads them.
 func latestOfKafka(c storage.Compactor, shard storage.ShardID, visit func(storage.Offset, storage.Record) error) error {
 	unlessPrivate := func(at storage.Offset, r storage.Record) error {
 		if ownership.IsPrivate(r.Key) {

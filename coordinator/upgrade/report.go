@@ -57,11 +57,11 @@ type place struct {
 type report struct {
 	path string // "": there is no file, and losses are only counted
 	f    *os.File
-	size int64 // of the complete lines
+	size int64 // the bytes of the file's complete lines
 	// reported has the records that the file already lists. The rewrite may visit them again, and must not list them twice.
 	reported map[place]bool
 
-	// Losses that are not in the file yet, and their lines.
+	// added has the losses that are not in the file yet, and buf has their lines.
 	added []loss
 	buf   bytes.Buffer
 }
@@ -154,7 +154,7 @@ func (r *report) discard() {
 	r.buf.Reset()
 }
 
-// forget is called for records that were replaced: the rewrite does not visit them again.
+// forget removes replaced records from r.reported, because the rewrite does not visit them again.
 func (r *report) forget(shard storage.ShardID, replaced []machine.Replacement) {
 	for i := range replaced {
 		delete(r.reported, place{shard, replaced[i].At})
@@ -186,7 +186,7 @@ func (r *report) write() error {
 		}
 		r.f = f
 	}
-	// Not an append: this overwrites an incomplete line, which a full disk may have left.
+	// Write at r.size instead of appending. That overwrites an incomplete line, which a full disk may have left.
 	if _, err := r.f.WriteAt(r.buf.Bytes(), r.size); err != nil {
 		return err
 	}

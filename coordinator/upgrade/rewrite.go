@@ -57,7 +57,7 @@ func (v *Versions) startRewrite() {
 	})
 }
 
-// rewrite rewrites all shards. It returns false if Close is called first, or if the term ends.
+// rewrite rewrites all shards. It returns false if Close is called first, or if this node stops leading its quorum.
 func (v *Versions) rewrite(r *Rewrite) bool {
 	w, err := v.newRewriter(r)
 	for err != nil {
@@ -128,8 +128,8 @@ func (v *Versions) newRewriter(r *Rewrite) (*rewriter, error) {
 	return &rewriter{v: v, compactor: compactor, target: metadataversion.NewRewriter(to), progress: r, report: report}, nil
 }
 
-// rewriteShards makes one attempt to finish every shard that is left. It returns how many wait for transactions, and
-// the last error.
+// rewriteShards makes one attempt to finish every shard that is left. It returns the number of shards that must wait for open
+// transactions, and the last error.
 func (w *rewriter) rewriteShards() (waiting int, problem error) {
 	for _, s := range w.v.shards {
 		if slices.Contains(w.progress.Done, s.ID) {

@@ -61,7 +61,7 @@ func (w *rewriter) rewriteShard(s *Shard) (finished bool, err error) {
 	w.progress.Done = append(w.progress.Done, s.ID)
 	w.report.forgetShard(s.ID)
 	if w.progress.Rewritten+w.progress.Deleted == before {
-		return true, nil // it costs little to check the shard again after a restart
+		return true, nil // nothing changed, so store nothing: checking the shard again after a restart is cheap
 	}
 	return true, w.v.storeRewrite(w.progress, false)
 }
@@ -70,7 +70,7 @@ func (w *rewriter) rewriteShard(s *Shard) (finished bool, err error) {
 // during a pass.
 const maxPasses = 3
 
-// This method goes through a shard until there is nothing left to rewrite. Then it removes the obsolete records from
+// passes goes through a shard's records repeatedly, until nothing is left to rewrite. Then it removes the obsolete records from
 // the log.
 func (w *rewriter) passes(s *Shard) (finished bool, err error) {
 	// Wait until the records that the shard has appended in the old version are durable. Otherwise the compactor does not show
@@ -157,9 +157,9 @@ func (p *pass) visit(at storage.Offset, rec storage.Record) error {
 	return p.writeChunk()
 }
 
-// writeChunk first syncs the report that lists the data which this chunk's records will lose. Then it asks the shard to replace
-// the records in batches. After a crash between these two steps, the report lists losses that have not happened yet. They happen
-// when the rewrite continues.
+// writeChunk rewrites the records that the pass has collected in p.chunk. First it syncs the report, which lists the data that
+// these records will lose. Then it asks the shard to replace the records in batches. After a crash between these two steps, the
+// report lists losses that have not happened yet. They happen when the rewrite continues.
 func (p *pass) writeChunk() error {
 	if len(p.chunk) == 0 {
 		return nil

@@ -21,7 +21,7 @@ type Shard struct {
 	SetVersion func(Finalized)
 }
 
-// flush waits until everything that the shards have decided is durable.
+// flush waits until all records that the shards have written so far are durable.
 func flush(shards []*Shard) (err error) {
 	for _, s := range shards {
 		done := make(chan error, 1)

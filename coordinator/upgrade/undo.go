@@ -46,7 +46,7 @@ func Undo(current, checkpoint stoppedLog, index storage.Index, shards map[storag
 	for id, log := range shards {
 		records, err := u.lostRecords(id, log)
 		if err == nil {
-			steps := slices.Collect(slices.Chunk(records, 1)) // the records have different times, and a step has one
+			steps := slices.Collect(slices.Chunk(records, 1)) // one step for each record, because all records of a step share one time
 			err = wait.Store(context.Background(), current.Open, id, steps...)
 		}
 		if err != nil {
@@ -61,9 +61,9 @@ type undo struct {
 	now, before         *ledger
 	index               storage.Index
 
-	classicOnly *metadataversion.Rewriter   // for group.version 0
-	possible    []*metadataversion.Rewriter // for each target, because the ledger names only the latest downgrade
-	latest      *metadataversion.Rewriter   // of the latest downgrade after the checkpoint; may be nil
+	classicOnly *metadataversion.Rewriter   // the rewriter for group.version 0
+	possible    []*metadataversion.Rewriter // one for each version, because the ledger names only the latest downgrade
+	latest      *metadataversion.Rewriter   // for the latest downgrade since the checkpoint; nil if there was none
 	hasOldTxns  bool
 }
 
@@ -86,7 +86,7 @@ func (u *undo) findRewriters() error {
 	return nil
 }
 
-// shardRecords has Kafka's live records of one shard.
+// shardRecords has the latest records of one shard, without tombstones and without kcoord's private records.
 type shardRecords struct {
 	end        storage.Offset
 	byOffset   map[storage.Offset]storage.Record // includes pending records
@@ -113,7 +113,8 @@ func readShard(b stoppedLog, id storage.ShardID) (s shardRecords, err error) {
 	})
 }
 
-// continues reports whether s can be the result of appending records to the log earlier.
+// continues reports whether s can be a later state of the same shard as the argument earlier. That is the case if appending
+// records can lead from earlier to s.
 func (s shardRecords) continues(earlier shardRecords) bool {
 	for at, r := range s.byOffset {
 		old := earlier.byOffset[at]
@@ -143,8 +144,8 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 		_, isOfConsumerGroup := u.consumerGroupOf(id, log, old.Key)
 		isLost := false
 		switch {
-		case now.hasPending[key]: // a later record would hide the transaction's offset
-		case exists && at < u.now.Restored[id]: // a later record would revive a producer that a restore has fenced
+		case now.hasPending[key]: // putting the record back would hide an open transaction's offset
+		case exists && at < u.now.Restored[id]: // putting it back would revive a producer that a restore has fenced
 		case exists:
 			isLost = u.isRewritten(log, old, now.byOffset[at].Value)
 		case isOfConsumerGroup: // removed members must not return, because others may have had their partitions since
@@ -218,8 +219,8 @@ func (u *undo) writeLedger() error {
 	}
 	l := u.now.with(f)
 	l.Rewrite, l.Last, l.Pending = nil, u.before.Last, nil
-	// The new ledger record keeps the old one's timestamp, because the latest timestamp in a log says up to when the log is
-	// complete.
+	// The new ledger record keeps the old one's timestamp, because the latest timestamp in a log marks the time up to which the
+	// log is complete.
 	var written time.Time
 	readErr := u.current.Latest(LedgerShard, func(_ storage.Offset, r storage.Record) error {
 		written = r.Time

@@ -14,7 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// billAsZombie lets billing-1 commit orders that billing-2 has processed in the meantime.
+// billAsZombie shows a zombie's commit: the instance billing-1 tries to commit orders that billing-2 has processed in the
+// meantime.
 func billAsZombie(ctx context.Context, broker string, limit int) error {
 	zombie, err := newInstance(broker, "billing-1", kgo.ConsumerGroup(group), kgo.ConsumeTopics(ordersTopic))
 	if err != nil {
@@ -36,7 +37,8 @@ func billAsZombie(ctx context.Context, broker string, limit int) error {
 	return zombie.commit(ctx, member, generation)
 }
 
-// billWithoutMember chooses its partition itself, like an application that calls assign() in Java.
+// billWithoutMember tries to commit orders without being a member of the group. It chooses its partition itself, like an
+// application that calls assign() in Java.
 func billWithoutMember(ctx context.Context, broker string, limit int) error {
 	app, err := newInstance(broker, "billing-3")
 	if err != nil {

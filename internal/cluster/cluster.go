@@ -42,9 +42,12 @@ func New(s Sender) *Client {
 }
 
 // Coordinator sends a request to the broker that coordinates a group or transactional id. It retries after a broken connection,
-// and while the response says that the coordinator has moved or is loading. So the request must be safe to repeat. The exception
-// is LeaveGroup: if it gets no response, it fails with ErrUnanswered, because a late LeaveGroup can do harm. The caller checks
-// all other error codes. The first call makes the brokers create their internal topic.
+// and while the response says that the coordinator has moved or is loading. So the request must be safe to repeat. The caller
+// checks all other error codes.
+//
+// A LeaveGroup without a response is not repeated, because a late LeaveGroup can do harm. The call then fails with ErrUnanswered.
+//
+// If __consumer_offsets or __transaction_state does not exist yet, the call makes the brokers create the topic that it needs.
 func (c *Client) Coordinator(ctx context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error) {
 	return retry(ctx, func() (kmsg.Response, error) {
 		found, err := c.locate(ctx, name.Kind, []string{name.ID}, strict)
@@ -164,7 +167,7 @@ func (c *Client) Confirm(ctx context.Context, kind entity.Kind, node int32) erro
 type coordinators = []kmsg.FindCoordinatorResponseCoordinator
 
 func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r rigor) (coordinators, error) {
-	ids = slices.Clone(ids) // an overdue request uses them after the call
+	ids = slices.Clone(ids) // a slow request may still read the ids after locate has returned
 	find := func(ctx context.Context, node int32) (coordinators, error) { return c.find(ctx, node, kind, ids) }
 	first, err := c.viewAt(ctx, AnyBroker)
 	switch {
@@ -173,7 +176,8 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 	case err != nil:
 		return nil, err
 	case len(first.brokers) == 1:
-		// This request may reach a different broker than the Metadata request did, and that broker's answer may be stale.
+		// The FindCoordinator request may reach a different broker than the Metadata request did, and that broker's answer may be
+		// stale. So accept the answer only if it names no other broker.
 		isOther := func(f kmsg.FindCoordinatorResponseCoordinator) bool {
 			return f.ErrorCode == 0 && f.NodeID != first.brokers[0].NodeID
 		}
@@ -195,7 +199,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 		found    coordinators
 	}
 	all, err := poll(ctx, c, brokers, r, func(ctx context.Context, node int32) (dated, error) {
-		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // first, so that the coordinators are at least as new
+		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // ask first, so that the coordinators are at least as new as v
 		if err != nil {
 			return dated{}, err
 		}

@@ -14,7 +14,7 @@ import (
 // Description is the broker's description of a group.
 type Description struct {
 	Type string // "classic", "consumer", "streams" or "share"
-	// Group points to the element of the response, such as a kmsg.ConsumerGroupDescribeResponseGroup.
+	// Group points to the group's entry in the broker's response, such as a kmsg.ConsumerGroupDescribeResponseGroup.
 	Group any
 }
 
@@ -46,7 +46,7 @@ func describeFully(ctx context.Context, b Brokers, id string) (Presence, error) 
 	return p, nil
 }
 
-// describedGroup is a group in the response to one of the four requests for descriptions.
+// describedGroup is one group in a response to DescribeGroups, or to its counterpart for consumer, streams or share groups.
 type describedGroup struct {
 	Presence // valid if isShown
 	code     int16

@@ -14,7 +14,7 @@ import (
 // Group is a group at the broker.
 type Group struct {
 	kmsg.ListGroupsResponseGroup
-	Members []string // their ids; set by AddMembers
+	Members []string // the ids of the members; set by AddMembers
 	Offsets []Offset // set by AddOffsets; sorted, and including negative ones, like Fetched.Offsets
 	// ShareLags has the lag for each offset of a share group. It is -1 before Kafka 4.2.
 	ShareLags map[entity.TopicPartition]int64
@@ -23,7 +23,7 @@ type Group struct {
 	// Description is set by AddMembers, unless the group is empty.
 	Description Description
 
-	coordinator int // the same number for the groups of one broker
+	coordinator int // equal for all groups that have the same coordinator; not a node id
 }
 
 // FindGroup returns one group with its type, members and offsets. The type is empty if the broker has no such group.
@@ -37,8 +37,9 @@ func FindGroup(ctx context.Context, b Brokers, id string) (*Group, error) {
 	return g, AddOffsets(ctx, b, []*Group{g})
 }
 
-// AddMembers sets the members of listed groups. A group gets no Description if the broker refuses to describe it, or if its
-// type has changed. That is no error, so that one group cannot hide all others.
+// AddMembers sets the members of groups that ListGroups has returned. A group gets no Description if the broker refuses to
+// describe it, or if its type has changed. AddMembers returns no error in these cases, so that one such group cannot make the
+// call fail for all others.
 func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 	for _, batch := range batches(slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupState == "Empty" })) {
 		answers, err := describe(ctx, coordinatorOfBatch(b, batch), batch[0].GroupType, idsOf(batch), false)
@@ -54,7 +55,8 @@ func AddMembers(ctx context.Context, b Brokers, groups []*Group) error {
 	return nil
 }
 
-// AddOffsets sets the committed offsets of groups. It returns one of their errors, and OffsetsErr tells which groups have failed.
+// AddOffsets sets the committed offsets of groups. If it fails for some groups, it returns one of the errors, and sets OffsetsErr
+// of each such group.
 func AddOffsets(ctx context.Context, b Brokers, groups []*Group) (failed error) {
 	groups = slices.DeleteFunc(slices.Clone(groups), func(g *Group) bool { return g.GroupType == ShareGroup }) // they commit no offsets
 	for _, g := range groups {

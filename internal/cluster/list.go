@@ -25,7 +25,7 @@ func ListGroupsExcept(ctx context.Context, b Brokers, isSkipped func(id string) 
 	return all, err
 }
 
-// VisitGroups is like ListGroups, but keeps nothing.
+// VisitGroups is like ListGroups, but passes each group to visit instead of collecting the groups.
 func VisitGroups(ctx context.Context, b Brokers, visit func(Group)) error {
 	return visitListed(ctx, b, kmsg.NewPtrListGroupsRequest(), visit)
 }

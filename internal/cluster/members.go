@@ -11,7 +11,7 @@ import (
 // Membership has the parts of a description that all types of groups share.
 type Membership struct {
 	State, ProtocolType, Protocol string
-	Generation                    int32 // or the group's epoch; -1 for a classic group, because Kafka does not report it
+	Generation                    int32 // the group epoch; -1 for a classic group, whose generation Kafka does not report
 	Members                       []Member
 }
 

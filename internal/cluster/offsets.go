@@ -100,7 +100,7 @@ func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, miss
 	}
 	req := fetchRequest([]string{id}, s)
 	for i, o := range missing {
-		if i == 0 || o.Topic != missing[i-1].Topic { // one partition shows the right on its topic
+		if i == 0 || o.Topic != missing[i-1].Topic { // one partition is enough to test the right on its topic
 			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
 			req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
 		}

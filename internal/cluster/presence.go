@@ -22,8 +22,8 @@ const (
 type Presence struct {
 	Type         string // empty if the group is missing
 	State        string
-	ProtocolType string // of a classic group; empty if it never had members
-	Epoch        int32  // of a consumer group
+	ProtocolType string // set only for a classic group that has had members
+	Epoch        int32  // set only for a consumer group
 	Members      []Identity
 	// HidesMembers means that the group uses a topic that the account may not describe. The broker then shows only the type.
 	HidesMembers bool
@@ -32,7 +32,7 @@ type Presence struct {
 	// Err means that the answer is incomplete. The other fields then have the results of the earlier requests.
 	Err error
 
-	element    any   // for Description.Group
+	element    any   // the group's entry in the response, for Description.Group
 	operations int32 // a bit for each of the account's rights; not positive if they are unknown
 	isMissing  bool  // the broker has said that no group of any type has the id
 }
@@ -40,13 +40,14 @@ type Presence struct {
 // Identity names a member of a group.
 type Identity struct {
 	MemberID   string
-	InstanceID *string // of a static member
+	InstanceID *string // set only for a static member
 }
 
 // Exists reports whether the broker has the group.
 func (p Presence) Exists() bool { return p.Type != "" }
 
-// Allows reports whether the broker has confirmed a right of the account on the group. False proves nothing. See Query.WithRights.
+// Allows reports whether the broker has confirmed that kcoord's account may perform op on the group. The result false does not
+// prove a denial, because the rights may be unknown. See Query.WithRights.
 func (p Presence) Allows(op kmsg.ACLOperation) bool {
 	return p.operations > 0 && p.operations&(1<<op) != 0
 }
@@ -123,7 +124,8 @@ func PresenceOf(ctx context.Context, broker kmsg.Requestor, id string, q Query) 
 	return all[0], all[0].Err
 }
 
-// needs reports whether the request for a type must include a group, given the earlier answers.
+// needs reports whether the describe request for groupType must include the group id. p has the results of the earlier requests
+// for that group.
 func (q Query) needs(groupType, id string, p Presence) bool {
 	switch {
 	case p.Err != nil:
@@ -140,7 +142,7 @@ func (q Query) needs(groupType, id string, p Presence) bool {
 	return q.Depth == AllMembers
 }
 
-// apply adds the answer to the request for one type.
+// apply updates p with the broker's answer to the describe request for groupType.
 func (p *Presence) apply(groupType string, answer describedGroup) {
 	switch code := answer.code; {
 	case answer.isShown():

@@ -18,13 +18,14 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// MinISRKey is a setting of a topic.
+// MinISRKey is the topic setting for the number of in-sync replicas that a write with acks=all needs.
 const MinISRKey = "min.insync.replicas"
 
 const (
 	// answerTimeout is how long a broker may need for a new connection and one request.
 	answerTimeout = 5 * time.Second
-	// brokersAtOnce limits the memory for responses that describe all topics.
+	// brokersAtOnce limits how many brokers are asked at the same time. That limits memory, because each response describes all
+	// topics.
 	brokersAtOnce = 16
 )
 
@@ -47,8 +48,8 @@ type Replicas struct {
 // sync.
 type RestartRisks struct {
 	Unreplicated []entity.TopicPartition
-	// The partitions in these lists have several replicas. For those in UnknownMinISR, kcoord's account may not read
-	// min.insync.replicas.
+	// AtMinISR has the partitions whose number of replicas is not above min.insync.replicas. UnknownMinISR has the partitions for
+	// which kcoord's account may not read that setting. Both list only partitions with several replicas.
 	AtMinISR, UnknownMinISR []entity.TopicPartition
 }
 
@@ -108,7 +109,7 @@ func askEach(brokers []int32, ask func(id int32) error) []error {
 // replicaView merges the brokers' answers about replicas. Where they differ, it keeps the worst one.
 type replicaView struct {
 	mu         sync.Mutex
-	lags       map[int32]bool // for each known broker
+	lags       map[int32]bool // for each known broker: whether it has a replica that is out of sync
 	replicas   map[entity.TopicPartition]int
 	incomplete error
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// maxCachedSettings limits the entries for brokers, and those for topics.
+// maxCachedSettings limits the number of cache entries for brokers, and separately the number of entries for topics.
 const maxCachedSettings = 1 << 14
 
 // SettingsCache keeps the settings of brokers and topics. Its zero value is ready, and it is safe for concurrent use.
@@ -28,7 +28,7 @@ type SettingsCache struct {
 	inFlight map[string]chan struct{} // each is closed when its call ends
 }
 
-// settingsKey has either a node or a topic.
+// settingsKey identifies a cache entry by the setting names, and by either a broker (node) or a topic.
 type settingsKey struct {
 	node  int32
 	topic string

@@ -20,9 +20,9 @@ const FewCallers = 8
 // maxSharedNames is the most groups or topics that a call may ask for and still share a request with other calls.
 const maxSharedNames = 16
 
-// Shared returns a client that merges concurrent reads into one request. That helps a command for many groups, which makes
-// thousands of reads. A call never joins a request in flight, so its answer is as fresh as that of its own request. Callers must
-// not change a response.
+// Shared returns a client that merges concurrent reads into one request. That helps a command that handles many groups, and so
+// makes thousands of reads. A call never joins a request that is already in flight, so its answer is as fresh as with a separate
+// request. Callers must not change a response.
 func (c *Client) Shared() *Client { return c.shared }
 
 // sharingSender merges the requests that go to the same broker and differ only in the groups, ids or topics that they ask for.
@@ -42,11 +42,12 @@ type readKey struct {
 type sharedResponse struct {
 	version int16
 	pick    picker // nil if each caller must ask alone
-	err     error  // of a lone caller
+	err     error  // set only if the request had a single caller
 }
 
-// Send repeats the caller's own request if the merged request fails, because another caller's group or topic may have caused the
-// failure. It does the same if the broker is too old to answer for several of them at once.
+// Send merges req with concurrent requests if it can. If the merged request fails, Send sends req again by itself, because
+// another caller's group or topic may have caused the failure. It does the same if the broker is too old to answer for several
+// groups or ids at once.
 func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	form, names, isRead := readFormOf(req)
 	if !isRead || len(names) > maxSharedNames || !reflect.DeepEqual(form.request(names), req) {
@@ -71,7 +72,7 @@ func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) 
 }
 
 func (s *sharingSender) sendAll(ctx context.Context, key readKey, all [][]string) sharedResponse {
-	if ctx.Err() != nil { // all callers have left, and the attempt would close a healthy connection
+	if ctx.Err() != nil { // all callers have left; sending with a canceled ctx would close a healthy connection
 		return sharedResponse{}
 	}
 	names := all[0]

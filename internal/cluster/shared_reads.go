@@ -15,7 +15,7 @@ const firstBatchedFind = 4
 type readForm struct {
 	api            kmsg.Key
 	version        int16
-	kind           int8 // of the names in FindCoordinator
+	kind           int8 // the key type of a FindCoordinator request
 	withOperations bool
 }
 

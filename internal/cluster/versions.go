@@ -15,7 +15,8 @@ func Versions(resp *kmsg.ApiVersionsResponse, key kmsg.Key) (first, last int16) 
 	return -1, -1
 }
 
-// MaxVersion returns the last of Versions.
+// MaxVersion returns the highest version of an API that a broker supports. It is -1 if the broker lacks the API, or if resp is
+// nil.
 func MaxVersion(resp *kmsg.ApiVersionsResponse, key kmsg.Key) int16 {
 	_, last := Versions(resp, key)
 	return last

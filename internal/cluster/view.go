@@ -50,7 +50,8 @@ func (c *Client) newestView(ctx context.Context, topic string, partition int32, 
 	})
 	for _, v := range views {
 		if a, b, none := v.topic.TopicID, newest.topic.TopicID, [16]byte{}; a != b && a != none && b != none {
-			return view{}, fmt.Errorf("the brokers differ about %s: %w", topic, kerr.InconsistentTopicID) // the epochs of two topics say nothing
+			// The topic ids differ, so these are two different topics, whose leader epochs cannot be compared.
+			return view{}, fmt.Errorf("the brokers differ about %s: %w", topic, kerr.InconsistentTopicID)
 		}
 		if v.progress() > newest.progress() {
 			newest = v
@@ -61,21 +62,24 @@ func (c *Client) newestView(ctx context.Context, topic string, partition int32, 
 
 func (v view) err() error { return kerr.ErrorForCode(v.topic.ErrorCode) }
 
-// progress orders the views of a topic. All brokers apply the controller's changes in the same order, and no change
-// lowers a leader epoch. So the sum of the epochs only grows. A broker without the topic has the oldest view.
+// progress returns a number that is higher for a newer view of a topic. The number is based on the sum of the leader epochs. That
+// sum only grows, because all brokers apply the controller's changes in the same order, and no change lowers a leader epoch. A
+// broker without the topic has the oldest view.
 func (v view) progress() (sum int64) {
 	if errors.Is(v.err(), kerr.UnknownTopicOrPartition) {
 		return -1
 	}
 	for _, p := range v.topic.Partitions {
-		sum += int64(p.LeaderEpoch) + 2 // an old broker sends -1
+		sum += int64(p.LeaderEpoch) + 2 // add 2, so that the epoch -1 of an old broker still counts
 	}
 	return sum
 }
 
-// deposes reports whether v proves the other view outdated: the broker that gave the other view claims to lead a partition that
-// it has lost. A later leader epoch in v proves that. If kcoord's account may not see the epochs, deposes checks instead whether
-// that broker is missing from v's live brokers, because the controller fences a broker that it cannot reach.
+// deposes reports whether v proves that the other view is outdated. That is so if the source of the other view claims to lead a
+// partition for which v has a later leader epoch.
+//
+// If kcoord's account may not see the epochs, deposes checks instead whether that source is missing from v's live brokers. The
+// controller removes a broker from the live ones if it cannot reach it.
 func (v view) deposes(other view) bool {
 	if len(v.topic.Partitions) == 0 || len(other.topic.Partitions) == 0 {
 		return !slices.Contains(v.live(), other.source)
@@ -102,8 +106,9 @@ func (v view) live() (ids []int32) {
 	return ids
 }
 
-// pollOrder returns the live brokers in the order in which they are asked: the preferred ones, and then one of each rack,
-// because a rack may lose the controller as a whole. The order is stable, so that few connections are needed.
+// pollOrder returns the live brokers in the order in which they are asked. The preferred ones come first. Then comes one broker
+// of each rack, because a whole rack may lose contact with the controller, and would give only stale answers. The order is
+// stable, so that few connections are needed.
 func (v view) pollOrder(preferred []int32) []int32 {
 	rank, inRack := map[int32]int{}, map[string]int{}
 	for _, b := range slices.SortedFunc(slices.Values(v.brokers), func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }) {

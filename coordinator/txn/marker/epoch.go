@@ -34,9 +34,10 @@ func (s *Sender) ExceedEpoch(seen int32) error {
 	return nil
 }
 
-// overtake raises the coordinator epoch after a partition has refused it as too low. A former leader of a quorum cannot store a
-// new epoch, so it stays fenced. On any other node, the refusal means that the partition saw a higher epoch before kcoord was
-// restored. The refusal does not say how high that epoch is. So overtake adds leap, which the caller doubles with each attempt.
+// overtake raises the coordinator epoch after a partition has refused it as too low. Such a refusal has two possible causes. If
+// this node is no longer the leader of its quorum, it cannot store a new epoch, and stays fenced. Otherwise the partition saw a
+// higher epoch before kcoord was restored from a backup. The refusal does not say how high that epoch is, so overtake raises the
+// epoch by leap. The caller doubles leap with each attempt.
 func (s *Sender) overtake(refused, leap int32) {
 	seen := refused
 	if refused < MaxFollowedEpoch {
@@ -49,7 +50,7 @@ func (s *Sender) overtake(refused, leap int32) {
 }
 
 func (s *Sender) logRaise(err error) {
-	if !errors.Is(err, storage.ErrDeposed) { // the next leader sends the markers
+	if !errors.Is(err, storage.ErrDeposed) { // a deposed leader logs nothing: the next leader sends the markers
 		s.o.Log.Error().Err(err).Msg("the coordinator epoch cannot be raised; transaction markers wait for it")
 	}
 }

@@ -11,9 +11,10 @@ func (j *job) commitsOffsetsAtBroker(p *target) bool {
 }
 
 // mustWait reports whether marker p must wait for the other markers of its transaction. A marker that commits offsets at the
-// broker must come after the markers for the transaction's records. If the partition of such records was deleted, p waits here
-// only until the node has stored that partition's marker for later. From then on, missingOutputs decides whether p waits.
-// REQUIRES mu.
+// broker must come after the markers for the transaction's output records.
+//
+// A deleted output partition cannot get its marker, so the node stores that marker in case the partition returns. Once the marker
+// is stored, mustWait ignores the partition, and missingOutputs decides whether p waits for it. REQUIRES mu.
 func (j *job) mustWait(p *target) bool {
 	return j.commitsOffsetsAtBroker(p) && slices.ContainsFunc(j.targets, func(other target) bool {
 		isStored := other.state == deleted && other.reported && !j.reporting

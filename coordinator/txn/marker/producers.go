@@ -10,8 +10,8 @@ import (
 
 // Surveyor is implemented by Brokers that can describe the producers of each partition.
 type Surveyor interface {
-	// Survey asks the partitions in the argument only to describe their producers. If that argument is nil, it asks all
-	// partitions. An error means that the cluster cannot be reached.
+	// Survey asks partitions to describe their producers. The argument named only selects the partitions, and nil selects all. An
+	// error means that the cluster cannot be reached.
 	Survey(ctx context.Context, only txn.Topics) (Survey, error)
 }
 
@@ -42,10 +42,10 @@ func (s Survey) StateOf(id txn.ProducerID, topic string, partition int32) Partit
 type PartitionState struct {
 	Topic      string
 	Partition  int32
-	Epoch      txn.Epoch // of the latest record or marker
+	Epoch      txn.Epoch // the producer epoch of the latest record or marker
 	HasRecords bool      // the producer has written records in this epoch
-	IsOpen     bool      // records wait for a marker
-	// CoordinatorEpoch is that of the latest marker, or -1 if the partition remembers none.
+	IsOpen     bool      // the producer has an open transaction in the partition
+	// CoordinatorEpoch is the coordinator epoch of the producer's latest marker, or -1 if the partition remembers no marker.
 	CoordinatorEpoch int32
 	// Last is the time of the latest record or marker. A record's time comes from its producer, and a marker's time from the
 	// broker.
@@ -64,7 +64,7 @@ type ProducerLister interface {
 // ProducerState is the state of a producer id in the cluster's partitions.
 type ProducerState struct {
 	txn.Producer             // the producer id, and the latest epoch that a partition has seen
-	Last         time.Time   // when it last wrote, or got a marker
+	Last         time.Time   // when the producer last wrote a record, or got a marker
 	Open         []txn.Topic // partitions with an open transaction; topics may repeat
 }
 

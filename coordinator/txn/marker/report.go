@@ -34,9 +34,8 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	var topics []txn.Topic
 	for i := range j.targets {
 		p := &j.targets[i]
-		// If a transaction commits, report its markers for __consumer_offsets only together with the end of the whole
-		// transaction. A report would remove these partitions from the transaction. As long as they are in it, kcoord does not
-		// copy their offsets to the broker.
+		// Do not report a commit's markers for __consumer_offsets until all its markers are written. A report would remove these
+		// partitions from the transaction, and that would let kcoord copy their offsets to the broker too early.
 		if p.state != state || p.reported || state == written && j.Commit && p.topic == txn.OffsetsTopic {
 			continue
 		}

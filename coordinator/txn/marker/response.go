@@ -115,7 +115,7 @@ func (s *Sender) handleResult(node int32, j *job, p *target, what outcome, code 
 		Msg("a transaction marker could not be written; retrying. Consumers with isolation.level=read_committed wait for it")
 }
 
-// logAfter is the time after which a missing marker is logged.
+// logAfter is how long a transaction's markers are retried before a temporary failure is logged.
 const logAfter = 10 * time.Second
 
 type place struct {

@@ -19,7 +19,7 @@ type cachedRoute struct {
 	asked time.Time
 }
 
-// node is a broker that got markers.
+// node is a broker to which the Sender has sent markers.
 type node struct {
 	busy bool        // a request is in flight
 	next chan *batch // has room for one batch, and is empty unless the node is busy
@@ -67,7 +67,7 @@ func (s *Sender) step() time.Duration {
 	return s.idleTime(now)
 }
 
-// retryGroups repeats markers that shards of groups did not accept.
+// retryGroups sends markers again to the shards of groups that have failed to store them.
 func (s *Sender) retryGroups(now time.Time) {
 	type retry struct {
 		j      *job
@@ -197,7 +197,7 @@ func (s *Sender) dispatch(now time.Time) {
 				continue
 			}
 			if len(s.missingOutputs(j, p)) > 0 {
-				p.retryAt = now.Add(maxBackoff) // no event ends this wait
+				p.retryAt = now.Add(maxBackoff) // poll, because no event signals the end of this wait
 				continue
 			}
 			n := s.nodes[leader]
@@ -245,7 +245,7 @@ type batch struct {
 	node  int32
 	jobs  []batched
 	epoch int32 // the coordinator epoch
-	leap  int32 // set by the response: the highest leap of the partitions that have refused epoch
+	leap  int32 // the highest target.leap of the partitions that have refused epoch; 0 if none has
 }
 
 type batched struct {
@@ -287,7 +287,7 @@ func (s *Sender) write(b *batch) {
 	defer cancel()
 	b.epoch = s.Epoch()
 	resp, err := s.o.Brokers.Write(ctx, b.node, b.request(b.epoch))
-	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // the next Sender starts with a higher epoch anyway
+	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // Close needs no new epoch: the next Sender starts higher
 		s.raiseEpoch()
 	}
 	now := time.Now()

@@ -73,7 +73,7 @@ type Sender struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wake   chan struct{}
-	done   sync.WaitGroup // run and its goroutines
+	done   sync.WaitGroup // waits for the method run, and for the goroutine of each broker
 
 	raising sync.Mutex // held while RaiseEpochAbove runs
 
@@ -93,7 +93,7 @@ type job struct {
 	targets []target
 	open    int // targets that are neither written nor deleted
 
-	nextPartial time.Time // when to report the written markers although others are missing
+	nextPartial time.Time // when to next report the markers written so far, if the job is unfinished
 	reporting   bool
 	reportAt    time.Time // when to repeat a failed report
 }
@@ -107,8 +107,8 @@ type target struct {
 	backoff    time.Duration // the latest wait before another attempt
 	routeAfter time.Time     // the leader must have been looked up after this time
 	absences   int           // successive answers that the partition does not exist
-	leap       int32         // by how much the next refusal of the coordinator epoch raises it
-	reported   bool          // it was reported as written or deleted
+	leap       int32         // the latest step for raising the coordinator epoch; each refusal doubles it
+	reported   bool          // the shard was told that the target is written or deleted
 	logged     bool          // a warning about a failure was logged
 	failure    string        // why the latest attempt failed, for Obstacle
 }
@@ -211,13 +211,13 @@ func (s *Sender) writeGroups(j *job, groups []int) {
 	}
 }
 
-// markWritten is called after a marker was written. REQUIRES mu.
+// markWritten records that target p has got its marker. REQUIRES mu.
 func (j *job) markWritten(p *target) {
 	p.state = written
 	j.open--
 }
 
-// markDeleted is called if a partition does not exist any more. REQUIRES mu.
+// markDeleted records that the partition of target p does not exist any more. REQUIRES mu.
 func (j *job) markDeleted(p *target) {
 	p.state = deleted
 	j.open--
@@ -255,7 +255,8 @@ func (s *Sender) Counters() Counters {
 	return s.counts
 }
 
-// Waiting returns the number of transactions whose markers are not all written, and the start of the oldest one.
+// Waiting returns the number of transactions whose markers are not all written and reported. since is the earliest time at which
+// Send received any of these transactions.
 func (s *Sender) Waiting() (n int, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

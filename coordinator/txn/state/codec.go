@@ -24,8 +24,8 @@ func Writable(name string) bool { return len(name) <= longest }
 
 // Codec translates records to Kafka's bytes and back. Each shard has its own.
 type Codec struct {
-	// Versions are the versions in which records are written; zero: the latest. They may change between two steps of
-	// the shard.
+	// Versions are the versions in which records are written. The zero value selects the latest ones. The field may change
+	// between two steps of the shard.
 	Versions metadataversion.RecordVersions
 	// Unreadable is called for each unreadable record. It must not block.
 	Unreadable func(id string, key []byte, problem error)
@@ -104,7 +104,7 @@ func (c *Codec) Decode(rec storage.Record) Record {
 
 // Exactly returns a record that is written with exactly these bytes. A nil value deletes the key.
 func Exactly(key, value []byte) Record {
-	var codec Codec // reports no unreadable record
+	var codec Codec // a Codec without the callback Unreadable, so nothing is reported
 	r := codec.Decode(storage.Record{Key: key, Value: value})
 	r.Key, r.Value = key, value
 	return r

@@ -12,11 +12,12 @@ import (
 type Txn struct {
 	Status   Status
 	Producer Producer
-	// Previous is the producer id before the current one, as long as the producer may retry the request that gave it the current
-	// id, because the response was lost. Otherwise Previous is the current producer id, as in Kafka, or NoProducerID.
+	// Previous is the producer id before the current one, while the producer may still use it. That is possible if the response
+	// with the current id was lost, and the producer retries its request. At other times, Previous is the current producer id, as
+	// in Kafka, or NoProducerID.
 	Previous ProducerID
-	// Next is the producer id after this transaction, if the transaction ended in the last epoch. NextEpoch belongs to two-phase
-	// commit (KIP-939). kcoord reads NextEpoch, but does not write it.
+	// Next is the producer id that replaces the current one when this transaction is complete. It is set if the transaction has
+	// used up the last epoch. NextEpoch belongs to two-phase commit (KIP-939). kcoord reads NextEpoch, but does not write it.
 	Next      ProducerID
 	NextEpoch Epoch
 	Timeout   time.Duration
@@ -26,7 +27,7 @@ type Txn struct {
 	// Version is the transaction version (KIP-890). In version 2, each transaction has its own epoch. Kafka stores version 1 as
 	// 0. The stored value 1 has a special meaning: see EpochOver.
 	Version int16
-	// Tags are unknown fields of later versions. They are written back.
+	// Tags are the tagged fields that kcoord does not know. They are written back unchanged.
 	Tags txnlog.UnknownTags
 }
 

@@ -28,11 +28,12 @@ import (
 const (
 	interval   = 10 * time.Second
 	firstRetry = 100 * time.Millisecond
-	// refusalPause replaces the interval after a refusal, because brokers log each denied request.
+	// refusalPause is the time until the next request after a broker has refused to show its settings. It is long, because
+	// brokers log each denied request.
 	refusalPause = 5 * time.Minute
 	timeout      = 5 * time.Second
-	// keepAbsent is how long a broker's settings still apply after the broker has left the cluster. So the restart of a broker
-	// changes no limit.
+	// keepAbsent is how long a broker's settings still apply after the broker has left the cluster. This delay keeps the restart
+	// of a broker from changing kcoord's limits.
 	keepAbsent = time.Hour
 )
 
@@ -58,9 +59,9 @@ type Watcher struct {
 	known       Known
 	listed      map[int32]time.Time // when Metadata last contained each broker
 	refusing    map[int32]bool      // the brokers whose latest answer was a refusal
-	hasWarned   bool                // of brokers that have not answered
+	hasWarned   bool                // the warning about brokers that have not answered was logged
 	wasRefused  bool
-	topicMaxAge time.Duration // above 0 only after a refusal
+	topicMaxAge time.Duration // how long to reuse the answer about __consumer_offsets; 0 unless it was a refusal
 }
 
 // New returns a Watcher for the settings with these names. Call Run to start it.

@@ -111,7 +111,9 @@ func answers() []answer {
 		{heartbeat("classic-empty", -1), ""},
 		{describeConsumer("classic-empty"), "Empty"},
 		{askForMemberID("classic-empty"), "MEMBER_ID_REQUIRED"},
-		{commit(9, "simple", "t"), ""}, // Kafka answers a join before its records are visible, and a commit waits for them
+		// Kafka answers a join before its records are visible. This commit waits for those records, so that the next rows see
+		// them.
+		{commit(9, "simple", "t"), ""},
 		{describeClassic(6, "classic-empty"), "Empty"},
 		{fetchOffsets(9, "classic-empty"), "Offset=5"},
 

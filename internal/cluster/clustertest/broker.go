@@ -30,8 +30,8 @@ const (
 	Kafka28         // has only classic groups, and fetches the offsets of one group at a time
 )
 
-// lastVersions maps each release to its highest version of the APIs that have changed since. The version -1 means that the
-// release lacks the API.
+// lastVersions has the highest API versions of each older release. It lists only the APIs that later releases have changed. The
+// version -1 means that the release lacks the API.
 var lastVersions = map[Release]map[kmsg.Key]int16{
 	Kafka39: {kmsg.DescribeGroups: 5, kmsg.OffsetCommit: 9, kmsg.StreamsGroupDescribe: -1, kmsg.ShareGroupDescribe: -1},
 	Kafka37: {kmsg.DescribeGroups: 5, kmsg.OffsetCommit: 9, kmsg.StreamsGroupDescribe: -1, kmsg.ShareGroupDescribe: -1},
@@ -46,7 +46,7 @@ type Topic struct {
 	ID         [16]byte
 	Partitions int32
 	Replicas   [][]int32 // by partition, or nil; the first replica leads if it is in Nodes
-	IsHidden   bool      // the account has no right on it
+	IsHidden   bool      // kcoord's account has no right on the topic
 }
 
 // Broker is a cluster whose brokers all give the same answers. It is not safe for concurrent use: call it under the lock
@@ -54,16 +54,16 @@ type Topic struct {
 type Broker struct {
 	Release  Release
 	Nodes    []Node           // the brokers that are up
-	Topics   map[string]Topic // an entry for __consumer_offsets replaces the description that follows from Logs
+	Topics   map[string]Topic // an entry for __consumer_offsets overrides the metadata derived from Logs
 	Groups   map[string]Group
-	Offsets  map[string]Offsets // by group; without an entry in Groups, that is an empty classic group
+	Offsets  map[string]Offsets // by group; a group that is missing from Groups is an empty classic group
 	Txns     map[string]kmsg.DescribeTransactionsResponseTransactionState
 	Settings map[string]string
 
 	Logs        []Log // the partitions of __consumer_offsets; nil if that topic does not exist
-	LogVersion  byte  // changes the id of that topic
-	LeaderEpoch int32 // of all partitions
-	MaxBatches  int   // in one response; 0: no limit
+	LogVersion  byte  // change it to give __consumer_offsets another topic id
+	LeaderEpoch int32 // the leader epoch of all partitions
+	MaxBatches  int   // the most batches in one response; 0: no limit
 	SentBatches int   // counts the batches in all responses
 
 	// Refusals maps an API to an error code. The broker returns that code for each group, transactional id or partition of a

@@ -14,15 +14,15 @@ import (
 // Group is a group of a Broker, without its offsets.
 type Group struct {
 	Type         string // such as cluster.ClassicGroup
-	ProtocolType string // of a classic group that has had members
-	Epoch        int32  // of a consumer group
+	ProtocolType string // set only for a classic group that has had members
+	Epoch        int32  // set only for a consumer group
 	Members      []Member
-	Topic        string // the members read it
-	HasPending   bool   // an open transaction has a pending offset for each committed one
-	IsDenied     bool   // the account has no right on it
+	Topic        string // the topic that the members read
+	HasPending   bool   // an open transaction would replace each of the group's committed offsets
+	IsDenied     bool   // kcoord's account has no right on the group
 }
 
-// Member is a member of a Group. Only a classic group shows more than the id.
+// Member is a member of a Group. The broker shows all its fields for a classic group, and only its id for other groups.
 type Member = kmsg.DescribeGroupsResponseGroupMember
 
 func (g Group) state() string {
@@ -35,7 +35,7 @@ func (g Group) state() string {
 	return "Stable"
 }
 
-// Group returns a group. Its type is empty if it is missing.
+// Group returns the group with the given id. The result's Type is empty if the group does not exist.
 func (b *Broker) Group(id string) Group {
 	g := b.Groups[id]
 	if g.Type == "" && b.Offsets[id] != nil {

@@ -16,7 +16,7 @@ type Log struct {
 
 // Batch is an encoded record batch.
 type Batch struct {
-	Next  int64  // the offset after it
+	Next  int64  // the offset after the batch
 	Bytes []byte // nil if the broker hides the batch
 }
 

@@ -18,7 +18,7 @@ const maxCommit = 10_000
 // Offsets are the committed offsets of a group.
 type Offsets map[entity.TopicPartition]cluster.Offset
 
-// OffsetsOf converts a list.
+// OffsetsOf returns the listed offsets as an Offsets map.
 func OffsetsOf(list ...cluster.Offset) Offsets {
 	all := Offsets{}
 	for _, o := range list {
@@ -83,7 +83,8 @@ func (b *Broker) fetchGroup(asked kmsg.OffsetFetchRequestGroup, requireStable bo
 	return g
 }
 
-// visiblePartitions lists the partitions of a group's offsets. Kafka promises no order, so they come in reverse.
+// visiblePartitions lists the partitions in which a group has offsets, except those of hidden topics. The list is in reverse
+// order, so that callers cannot rely on an order that Kafka does not promise.
 func (b *Broker) visiblePartitions(id string) (topics []kmsg.OffsetFetchRequestGroupTopic) {
 	for _, o := range slices.Backward(b.Offsets[id].Sorted()) {
 		if b.Topics[o.Topic].IsHidden {

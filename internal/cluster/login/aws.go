@@ -21,8 +21,8 @@ import (
 	msk "github.com/twmb/franz-go/pkg/sasl/aws"
 )
 
-// awsSessionName is the default of AWS's library for Java. The name is part of the principal, which must not change when a
-// connection logs in again.
+// awsSessionName is the name of the session in which kcoord assumes an IAM role. It is the default of AWS's library for Java. The
+// name is constant because it is part of the principal, which must not change when a connection logs in again.
 const awsSessionName = "aws-msk-iam-auth"
 
 var iamModule = module{
@@ -86,7 +86,7 @@ func (m *iam) Authenticate(ctx context.Context, addr string) (sasl.Session, []by
 	return session, request, nil
 }
 
-// checkIAMOptions refuses options that leave the identity in doubt.
+// checkIAMOptions refuses options that do not clearly select one AWS identity.
 func checkIAMOptions(options map[string]string) error {
 	for _, name := range []string{"awsProfileName", "awsRoleArn"} {
 		if value, isSet := options[name]; isSet && value == "" {
@@ -117,7 +117,7 @@ func checkIAMOptions(options map[string]string) error {
 // loadAWSConfig reads AWS's environment variables and files, and sends no request. An empty profile means the default
 // credentials.
 func loadAWSConfig(ctx context.Context, profile string) (aws.Config, error) {
-	client := awshttp.NewBuildableClient().WithTimeout(endpointTimeout) // all logins wait for the same request
+	client := awshttp.NewBuildableClient().WithTimeout(endpointTimeout) // a hanging request would block all logins
 	c, err := config.LoadDefaultConfig(ctx,
 		config.WithSharedConfigProfile(profile),
 		config.WithDefaultRegion("aws-global"),

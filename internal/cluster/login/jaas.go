@@ -24,7 +24,7 @@ var (
 	jaasEscape = regexp.MustCompile(`\\(?:[0-3][0-7]{2}|[0-7]{1,2}|(?s:.))`)
 )
 
-// jaasText is the rest of a JAAS entry.
+// jaasText is the part of a JAAS entry that is not parsed yet.
 type jaasText string
 
 // next removes a token and the spaces and comments after it. It returns the token without its quotes.

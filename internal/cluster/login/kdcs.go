@@ -25,7 +25,7 @@ func (u kerberosUser) clientsByKDC() ([]*client.Client, error) {
 		return nil, err
 	}
 	realms, own := withAll.Config.Realms, withAll.Credentials.Domain()
-	count := 1 // without an entry, DNS names the KDCs
+	count := 1 // if krb5.conf does not list the realm, one client finds the KDCs through DNS
 	if i := slices.IndexFunc(realms, func(r config.Realm) bool { return r.Realm == own }); i >= 0 {
 		count = len(realms[i].KDC)
 	}
@@ -41,7 +41,9 @@ func (u kerberosUser) clientsByKDC() ([]*client.Client, error) {
 		clients = append(clients, c)
 	}
 	if slices.ContainsFunc(realms, func(r config.Realm) bool { return r.Realm != own && len(r.KDC) > 1 }) {
-		clients = append(clients, withAll) // a broker in another realm may need any pair of KDCs
+		// A broker in another realm needs a KDC of each realm. The clients above cover only some of these pairs, so add one that
+		// knows all KDCs.
+		clients = append(clients, withAll)
 	}
 	return clients, nil
 }

@@ -59,7 +59,7 @@ func (w *cacheWalker) credential() {
 		w.take(2)
 	}
 	w.data()            // the key
-	w.take(4*4 + 1 + 4) // four times, a boolean and the flags
+	w.take(4*4 + 1 + 4) // four timestamps, a boolean and the flags
 	w.typedList()       // the addresses
 	w.typedList()       // the authorization data
 	w.data()            // the ticket

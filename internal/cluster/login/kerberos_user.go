@@ -71,7 +71,7 @@ func (u kerberosUser) fromKeytab(conf *krb5Conf) (*client.Client, error) {
 	if err := readKerberosFile(file, keys.Unmarshal); err != nil {
 		return nil, fmt.Errorf("cannot read the keytab %s (%w): check it with klist -k", file, err)
 	}
-	// Among keys with the same timestamp, the library takes the first.
+	// Put the highest key version first, because the library takes the first of several keys with the same timestamp.
 	sort.SliceStable(keys.Entries, func(i, j int) bool { return keys.Entries[i].KVNO > keys.Entries[j].KVNO })
 	var types []int32
 	for _, e := range keys.Entries {
@@ -145,8 +145,9 @@ func kinit(c *client.Client) (*client.Client, error) {
 // missingVersion finds the KDC's version of a key in the library's error.
 var missingVersion = regexp.MustCompile(`matching key not found in keytab.* kvno: (-?[1-9]\d*) `)
 
-// renumberKeys sets the version of all keys to the one that the library's error reports as missing, so that the library tries the
-// newest key. Keytabs for Active Directory often have the right key under another version number, and kinit and Java accept that.
+// renumberKeys gives all keys of a keytab the version number that the KDC asks for, so that the library tries the newest key. It
+// takes that number from the library's error, and reports whether it found one. Keytabs for Active Directory often have the right
+// key under another version number, and kinit and Java accept that.
 func renumberKeys(keys *keytab.Keytab, failure error) bool {
 	match := missingVersion.FindStringSubmatch(failure.Error())
 	if match == nil {
@@ -165,8 +166,8 @@ func principalOf(c *client.Client) string {
 
 var errFormat = errors.New("it is damaged, or has another format")
 
-// readKerberosFile parses a keytab or a ticket cache. It hides the library's reaction to a truncated file, which is a panic or an
-// error that quotes the secret keys.
+// readKerberosFile parses a keytab or a ticket cache. If the file is truncated, the library panics or returns an error that
+// quotes the secret keys. readKerberosFile returns errFormat in both cases.
 func readKerberosFile(name string, parse func([]byte) error) (err error) {
 	data, err := textfile.Keys.ReadFile(strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:"))
 	if err != nil {

@@ -23,11 +23,11 @@ type krb5Conf struct {
 	defaults map[string]string   // the section libdefaults
 	domains  map[string]string   // the section domain_realm
 	kdcs     map[string][]string // by realm
-	files    []string            // those that were read
-	size     int64               // of these files together
+	files    []string            // the files that were read
+	size     int64               // the total size of these files, in bytes
 }
 
-// maxKrb5Files also limits how deeply includes are nested.
+// maxKrb5Files limits the number of files that are read for krb5.conf, and thus also how deeply includes are nested.
 const maxKrb5Files = 1000
 
 var (
@@ -65,7 +65,7 @@ func (c *krb5Conf) read(file string) error {
 		return textfile.Exceeded("with %s, the included files exceed the limit of %d files or %d MiB", file, maxKrb5Files, textfile.Settings.Bytes>>20)
 	}
 	var section string
-	var blocks []string // the names of the open braces
+	var blocks []string // the names of the {...} blocks that enclose the current line
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(krb5Comment.ReplaceAllString(line, ""))
 		key, value, _ := strings.Cut(line, "=")
@@ -121,7 +121,7 @@ func (c *krb5Conf) forClient() *config.Config {
 	out := config.New()
 	for domain, realm := range c.domains {
 		out.DomainRealm[domain] = realm
-		if !strings.HasPrefix(domain, ".") { // as for kinit, the entry also applies to the hosts below
+		if !strings.HasPrefix(domain, ".") { // as in kinit, the entry also applies to all hosts in the domain
 			out.DomainRealm["."+domain] = cmp.Or(c.domains["."+domain], realm)
 		}
 	}

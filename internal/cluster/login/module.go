@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// module lists the settings that kcoord accepts for a Java login module that can take its identity from the environment. kcoord
-// must not ignore other settings, or it could log in with a different identity than a Java client would.
+// module lists the settings that kcoord accepts for one Java login module. It is used for the modules that can take their
+// identity from the environment. kcoord refuses all other settings: if it ignored them, it could log in with a different identity
+// than a Java client would.
 type module struct {
 	mechanism string
 	handler   string   // the usual sasl.client.callback.handler.class

@@ -96,11 +96,11 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is a stricter form of HasSidecar: it returns false if the broker's settings are unknown. It makes an exception
-// if kcoord's account may not read the settings of any broker.
+// reachesSidecar is a stricter form of HasSidecar: it returns false if the broker's settings are unknown. Unknown settings are
+// accepted only if kcoord's account is not allowed to read the brokers' settings.
 //
-// For a broker that is down, it uses the last known settings. The broker may restart with other settings, but so may any broker
-// after kcoord has taken over a group or transactional id.
+// For a broker that is down, reachesSidecar uses the last known settings. The broker may restart with other settings, but that
+// risk exists for every broker once kcoord has taken over a group or transactional id.
 func (f Facts) reachesSidecar(broker int32) bool {
 	return f.HasSidecar(broker) && f.Unanswered[broker] == nil && (f.HidesSettings || f.Settings[broker] != nil)
 }
@@ -154,9 +154,9 @@ type Detector struct {
 	has   bool
 }
 
-// HasDataBrokers reports whether a live broker has no sidecar. If each such broker is or may become a replica of
-// __consumer_offsets or __transaction_state, its sidecar may still be starting. In that case the result becomes true only after
-// startDelay.
+// HasDataBrokers reports whether a live broker has no sidecar. A broker that has no replica of __consumer_offsets or
+// __transaction_state counts at once. A broker with such a replica counts only after startDelay, because its sidecar may still be
+// starting. The same delay applies to all brokers while no such replicas are known.
 func (d *Detector) HasDataBrokers(now time.Time, f Facts) bool {
 	without := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return exists })
 	if len(without) == 0 {

@@ -21,7 +21,7 @@ type Isolation struct {
 	judged     chan struct{}
 }
 
-// NewIsolation returns an Isolation without a verdict. Call Run or Skip.
+// NewIsolation returns an Isolation that has not yet decided whether the sidecar is isolated. Call Run or Skip.
 func NewIsolation() *Isolation { return &Isolation{judged: make(chan struct{})} }
 
 // Judged returns a channel that is closed once Isolation has first decided whether the sidecar is isolated. Until then the
@@ -32,7 +32,7 @@ func (i *Isolation) Judged() <-chan struct{} { return i.judged }
 // Skip replaces Run in a process that is not the sidecar of a quorum. Such a process is never isolated.
 func (i *Isolation) Skip() { close(i.judged) }
 
-// ErrIsolated is the verdict on an isolated sidecar.
+// ErrIsolated is the error that Check returns for an isolated sidecar.
 var ErrIsolated = errors.New("this sidecar is cut off from its quorum, which works without it, so its broker must stop: " +
 	"check the network between the quorum ports, quorum.ssl.* and quorum.node.principals")
 
@@ -40,8 +40,8 @@ const (
 	// isolationDelay is the minimum time for which the quorum must work without this node before the node counts as isolated.
 	isolationDelay    = 10 * time.Second
 	isolationInterval = time.Second
-	// evidenceLifetime is how long a check that found the quorum working without this node stays valid. So a single check without
-	// an answer does not restart the wait of isolationDelay.
+	// evidenceLifetime is how long the result LeftOut stays valid if the next checks get no answer. It keeps a single check
+	// without an answer from restarting the wait of isolationDelay.
 	evidenceLifetime = 5 * time.Second
 )
 
@@ -66,7 +66,7 @@ func (i *Isolation) Run(ctx context.Context, fetchTimeout time.Duration, look fu
 		}
 		markJudged()
 	}
-	var first, latest time.Time // of the current evidence
+	var first, latest time.Time // the first and the latest result LeftOut in the current series
 	for ctx.Err() == nil {
 		found := look(ctx)
 		switch {

@@ -19,13 +19,13 @@ import (
 
 // Node is a sidecar, as it describes itself.
 type Node struct {
-	ID        int32    // in its quorum
-	Broker    int32    // -1 until it has identified its broker
-	Addresses []string // of all its listeners
+	ID        int32    // the sidecar's node id in its quorum
+	Broker    int32    // the id of its broker; -1 until the sidecar has identified it
+	Addresses []string // the addresses of all its listeners
 	IsLost    bool     // its broker sends clients elsewhere
-	IsGone    bool     // it no longer answers the leader, so the other fields are its last ones
+	IsGone    bool     // it no longer answers the leader, so the other fields may be outdated
 
-	Shared *SharedPorts // nil if it has ports of its own
+	Shared *SharedPorts // nil unless the sidecar takes over its broker's ports
 }
 
 // Quorum is the quorum of a sidecar.
@@ -39,7 +39,7 @@ type Quorum interface {
 // Options are the sources of a Layout.
 type Options struct {
 	Brokers  cluster.Sender
-	Settings *brokersettings.Watcher // must read the Keys
+	Settings *brokersettings.Watcher // must watch the settings in Keys
 	Nodes    func() []Node           // returns all sidecars, including this one
 	Quorum   Quorum                  // nil if kcoord runs alone
 	Log      zerolog.Logger
@@ -53,8 +53,8 @@ type Layout struct {
 	readAt         atomic.Pointer[time.Time] // when the broker last answered
 
 	looking  sync.Mutex
-	look     func()    // nil until Start
-	lookedAt time.Time // when the latest look ended
+	look     func()    // reads the layout from the broker; nil until Start
+	lookedAt time.Time // when the latest call of look ended
 
 	askSettings func(brokers []int32) []cluster.KnownSettings // set together with look
 }
@@ -65,7 +65,7 @@ const (
 	// leaderInterval replaces layoutInterval on the quorum's leader. It is short, because clients must move away from a stopping
 	// broker before that broker disappears from Metadata.
 	leaderInterval = 250 * time.Millisecond
-	// maxLeadersAge is how long the leaders of the internal topics count as known.
+	// maxLeadersAge is how long the partition leaders of the internal topics are trusted after they were read.
 	maxLeadersAge = 2 * time.Second
 	// layoutFreshness is how long one Metadata response is reused while kcoord takes over many groups or transactional ids.
 	layoutFreshness = 50 * time.Millisecond
@@ -114,7 +114,9 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 				placement = p
 				l.readAt.Store(new(askedAt))
 			} else {
-				placement.Err, placement.IsStale = err, true // followers keep relaying, but the metrics must not look current
+				// Keep the old placement, so that followers keep relaying. Mark it as stale, so that the metrics do not show it
+				// as current.
+				placement.Err, placement.IsStale = err, true
 			}
 		}
 		if placement.Live != nil {

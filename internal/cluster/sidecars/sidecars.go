@@ -36,9 +36,9 @@ type Placement struct {
 	// Replicas maps __consumer_offsets and __transaction_state to the brokers that host their replicas, including brokers that
 	// are down. It omits a topic that does not exist.
 	Replicas map[string][]int32
-	// InSync has the brokers with a replica in sync.
+	// InSync lists the brokers that have an in-sync replica of one of the two topics.
 	InSync []int32
-	// Leaders has the leader of each partition, or -1.
+	// Leaders has the leader of each partition of the two topics, or -1 if a partition has none.
 	Leaders map[string]map[int32]int32
 	// Err tells why Replicas is incomplete, or is nil.
 	Err error
@@ -111,7 +111,7 @@ const (
 	interBrokerKey = "inter.broker.listener.name"
 	protocolKey    = "security.inter.broker.protocol"
 	controllersKey = "controller.listener.names"
-	controlKey     = "control.plane.listener.name" // with ZooKeeper
+	controlKey     = "control.plane.listener.name" // used only by clusters with ZooKeeper
 )
 
 // VerificationKey is the broker setting that makes a broker verify transactional writes with the coordinator.
@@ -123,10 +123,10 @@ var Keys = []string{advertisedKey, listenersKey, interBrokerKey, protocolKey, co
 // Listeners are the listeners of a broker.
 type Listeners struct {
 	Advertised  map[string]string // host:port, by name; empty if the broker's settings are unknown
-	InterBroker string            // a name
+	InterBroker string            // the name of the inter-broker listener
 }
 
-// ListenersOf reads the settings of a broker.
+// ListenersOf returns the listeners that a broker's settings describe.
 func ListenersOf(settings map[string]string) Listeners {
 	return Listeners{
 		Advertised:  addressesIn(cmp.Or(settings[advertisedKey], settings[listenersKey])),

@@ -11,17 +11,17 @@ type State string
 // The states that need no action from the operator.
 const (
 	Present   State = "present"
-	NotNeeded State = "not-needed" // it is a data broker beside coordinator brokers
+	NotNeeded State = "not-needed" // it is a data broker, and other brokers have the sidecars
 	Unknown   State = "unknown"
 )
 
 // The reasons for which a broker lacks a sidecar.
 const (
-	Absent       State = "absent"       // no node has named the broker
-	Gone         State = "gone"         // its node no longer responds to the leader
-	Unmoved      State = "unmoved"      // it has kept the port that its sidecar should take
-	Unadvertised State = "unadvertised" // it sends its clients elsewhere
-	Bypassed     State = "bypassed"     // data brokers verify their transactions at this coordinator broker itself
+	Absent       State = "absent"       // no sidecar has reported that it belongs to the broker
+	Gone         State = "gone"         // the broker's sidecar no longer responds to the leader
+	Unmoved      State = "unmoved"      // the broker has kept the port that its sidecar should take
+	Unadvertised State = "unadvertised" // the broker does not advertise its sidecar to clients
+	Bypassed     State = "bypassed"     // data brokers verify transactions at this broker, and not at its sidecar
 )
 
 // IsMissing reports whether a broker needs a working sidecar and lacks one, so that the operator has to act.
@@ -31,7 +31,7 @@ func (s State) IsMissing() bool { return s != Present && s != NotNeeded && s != 
 func (f Facts) States() map[int32]State {
 	states, coordinators := map[int32]State{}, f.Coordinators()
 	nodes := slices.Collect(maps.Keys(f.Sidecars))
-	without := Absent // the state of a live broker without a node and without a replica
+	without := Absent // the state of a live broker that has no sidecar, and no replica of an internal topic
 	if f.Err != nil || !slices.ContainsFunc(nodes, f.knowsListeners) {
 		without = Unknown
 	} else if slices.ContainsFunc(nodes, f.verifies) {
@@ -63,11 +63,11 @@ func (f Facts) stateWithNode(broker int32) State {
 	switch keepsPort, isLive := f.keepsPort(broker), slices.Contains(f.Live, broker); {
 	case isLive && keepsPort:
 		return Unmoved
-	case isLive && len(f.unadvertised(broker)) > 0: // even if its node has gone, it serves clients
+	case isLive && len(f.unadvertised(broker)) > 0: // the broker serves clients, even if its sidecar is gone
 		return Unadvertised
 	case f.Gone[broker]:
 		return Gone
-	case keepsPort: // a sidecar also releases the port of a broker that is down
+	case keepsPort: // the broker is down, and then its sidecar releases the port anyway
 		return Unknown
 	case len(f.unadvertised(broker)) > 0:
 		return Unadvertised

@@ -11,8 +11,8 @@ import (
 )
 
 // CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers ask kcoord to
-// verify transactions. Otherwise it returns false, and usually no error. It returns an error if some brokers have no sidecar, if
-// a broker does not answer, or if clients can bypass a sidecar that shares its broker's ports.
+// verify transactions. If they do not, that is an error only if some brokers have no sidecar, or if a broker does not answer. It
+// is always an error if clients can bypass a sidecar that shares its broker's ports.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
@@ -50,7 +50,7 @@ func (l *Layout) forTake() *Facts {
 	brokers := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
 	for i, answer := range l.askSettings(brokers) {
 		broker := brokers[i]
-		delete(f.Settings, broker) // a take does not trust the last known values of a live broker
+		delete(f.Settings, broker) // a takeover must not rely on a live broker's cached settings
 		switch {
 		case answer.Err == nil:
 			f.Settings[broker] = answer.Values

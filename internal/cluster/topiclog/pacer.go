@@ -36,7 +36,8 @@ type pacer struct {
 
 func newPacer() *pacer { return &pacer{fetchBytes: maxFetchBytes} }
 
-// fetch sends a Fetch request, and repeats it while the broker's quota allows only a throttle time as the response.
+// fetch sends a Fetch request. It repeats the request while the broker throttles it, and answers with a throttle time instead of
+// records.
 func (p *pacer) fetch(ctx context.Context, leader kmsg.Requestor, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	for {
 		if pause := time.Until(p.resumeAt); pause > 0 && wait.Sleep(ctx, pause) != nil {

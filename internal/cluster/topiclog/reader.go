@@ -14,7 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// A Reader waits for a new leader's high watermark with this many attempts, and this pause between them.
+// attempts and backoff control how a Reader waits for a new leader's high watermark: it makes up to attempts requests, with a
+// pause of backoff between them.
 const attempts, backoff = 50, 100 * time.Millisecond
 
 // Consume handles the bytes that were fetched from the given offset. The bytes may begin with batches before that offset, and may
@@ -31,7 +32,7 @@ type Reader struct {
 	consumed  Position
 	next      int64 // the next offset to fetch; above consumed.Offset if the log starts after it
 	end       int64
-	epoch     int32 // of the leader that has sent the latest response; -1: unknown
+	epoch     int32 // the epoch of the leader that sent the latest response; -1: unknown
 }
 
 // Reader returns a reader of a partition. It sends no request yet.

@@ -27,13 +27,13 @@ type Part struct {
 	Verify Position
 
 	// Tail sets the other fields.
-	Batches    []byte // they begin after From if the log does
-	Start, End int64  // the first offset, and the high watermark
+	Batches    []byte // the fetched batches; they begin after From if the log starts later
+	Start, End int64  // the log start offset, and the high watermark
 	// IsTruncated means that the leader lacks some records that the caller has read: all from the offset End on, and maybe
 	// earlier ones. The result then contains no batches.
 	IsTruncated bool
-	// IsExhausted means that the read position is below End, but the leader has sent no batch, although the response had room for
-	// one. That happens because Redpanda hides some batches.
+	// IsExhausted means that the leader has sent no batch, although the read position is below End and the response had room for
+	// a batch. That happens because Redpanda hides some batches.
 	IsExhausted bool
 	Err         error
 
@@ -59,7 +59,7 @@ func (t Topic) Tail(ctx context.Context, s cluster.Sender, parts []*Part) {
 		}
 	}
 	t.read(ctx, leader, newPacer(), filter(parts, func(p *Part) bool { return p.Err == nil && !p.IsTruncated }))
-	hasRoom := true // the first batch of a response may have any size
+	hasRoom := true // the size limit of a response does not apply to its first batch
 	for _, p := range parts {
 		hasRoom = hasRoom && len(p.Batches) == 0
 		p.IsExhausted = hasRoom && p.Err == nil && !p.IsTruncated && max(p.From, p.Start) < p.End
