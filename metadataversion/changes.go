@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Record is a record type, or all record types of one kind of group. The record types of such a group always change in
-// the same versions.
+// Record stands for one record type, or for all record types of one kind of group, such as consumer groups. The record types of
+// one kind of group always change in the same versions.
 type Record uint8
 
 // The record types of both logs.
@@ -21,7 +21,7 @@ const (
 	records
 )
 
-// String returns Kafka's name.
+// String returns Kafka's name for the record type.
 func (r Record) String() string {
 	return [...]string{"OffsetCommitValue", "GroupMetadataValue", "TransactionLogValue", "ConsumerGroup*", "ShareGroup*", "StreamsGroup*"}[r]
 }

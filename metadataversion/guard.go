@@ -6,8 +6,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Crossed lists the versions between the start and the target of a downgrade that are not backward compatible (KIP-915). A
-// downgrade across any such version needs force, whichever records are stored.
+// Crossed lists the versions that a downgrade crosses and that are not backward compatible (KIP-915). A downgrade across any such
+// version needs force, whichever records are stored.
 type Crossed []Version
 
 // IncompatibleBetween returns the versions that forbid a downgrade, the oldest first. It returns nil for an upgrade.

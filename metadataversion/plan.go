@@ -28,7 +28,7 @@ type Planner struct {
 	ignored map[lossKey]*Loss
 	scratch []byte
 
-	groupIDBytes int // of all deleted consumer groups
+	groupIDBytes int // the total size of the ids of all deleted consumer groups, listed or not
 }
 
 type lossKey struct {

@@ -45,8 +45,8 @@ func (o Outcome) String() string {
 type Reader struct {
 	highest [records]int16 // highest value version by record; None: the reader does not know the record's types
 	fields  Fields         // tagged fields that the reader knows
-	frozen  bool           // values under key type 0 are always version 0
-	strict  bool           // only kcoord: it can read an unknown version if the highest known layout explains every byte
+	frozen  bool           // values under key type 0 (the legacy offset commit) are always version 0
+	strict  bool           // set only for kcoord, which reads an unknown version if its highest known one decodes every byte
 
 	// What happens in each log to records of an unknown type, of an unknown version, and to damaged ones.
 	unknownType    [2]Outcome
@@ -140,7 +140,7 @@ func (r *Reader) readTransaction(key, value []byte) Outcome {
 func (r *Reader) valueRead(log Log, version, highest int16, size int, err error) Outcome {
 	unknown := size >= 2 && recordbin.Nearest(version, highest) != version
 	switch {
-	case unknown && r.strict && err == nil: // the highest known layout explains every byte
+	case unknown && r.strict && err == nil: // the highest known version has decoded every byte
 		return Read
 	case unknown && r.unknownVersion[log] == Misread && err != nil:
 		return r.damaged[log]

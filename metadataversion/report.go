@@ -27,17 +27,18 @@ func printKey(s string) string  { return table.Fit(table.Plain(s), keyWidth) }
 // Plan describes what a downgrade would do to the stored records.
 type Plan struct {
 	From, To Target
-	// Between lists the versions that are not backward compatible, among those above the version of To and up to the version of
-	// From.
+	// Between lists the versions that the downgrade crosses and that are not backward compatible. The range includes the version
+	// of From, but not that of To.
 	Between []Version
-	// Via is the nearest release of Kafka that tolerates newer records. It is zero if the target's own release tolerates them.
+	// Via is the earliest release of Kafka after the target's that skips unknown record types and tagged fields (KIP-915). It is
+	// zero if the target's own release does so.
 	Via Release
 
 	Records, Rewritten, Deleted int64
 	Losses                      []Loss // sorted by log, type and field
 	Ignored                     []Loss // fields that stay in the records although the target ignores them
 	FatalClients                int64
-	Fatal                       []Fatal // the first maxFatal of these clients
+	Fatal                       []Fatal // the first maxFatal of the clients that FatalClients counts
 
 	DeletedConsumerGroups int64    // groups of KIP-848 that lose everything except their offsets
 	ConsumerGroups        []string // sorted ids of these groups, as many as fit into maxGroupIDs

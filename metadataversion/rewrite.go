@@ -190,7 +190,7 @@ func (rw *Rewriter) group(dst, value []byte) Result {
 	return reencode(dst, value, v, version, to, to >= 4, lost)
 }
 
-// newerTags returns the tagged fields that are set in a value and that some 4.x releases do not know.
+// newerTags returns the tagged fields that are set in a value. It considers only the fields that some 4.x releases do not know.
 func newerTags(v groupmeta.Value) Fields {
 	var f Fields
 	switch v := v.(type) {

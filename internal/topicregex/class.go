@@ -72,7 +72,7 @@ func (p *parser) classItem(fold bool) (text string, size int) {
 			}
 			return before + ":]", 0
 		}
-		size = len(p.rest) / 64 // the cost of the search
+		size = len(p.rest) / 64 // charge for the failed search for ":]"
 	}
 	if text, size := p.escapedClass(fold); text != "" {
 		return text, size - 1
@@ -113,7 +113,7 @@ func (p *parser) escapedClass(fold bool) (text string, size int) {
 	}
 	negated = negated != (text == `\P`)
 	if name == "Unknown" {
-		name = "Cn" // Go has no script for unassigned characters, but a category
+		name = "Cn" // Go lists unassigned characters as a category, not as a script
 	}
 	switch script := unicode.Scripts[name]; {
 	case script != nil && strings.Contains(name, "_"): // package regexp does not find these names
@@ -163,7 +163,7 @@ func ranges(table *unicode.RangeTable, negated bool) string {
 func (p *parser) character() rune {
 	switch {
 	case p.rest == "":
-		p.fail(missingBracket) // only a class can end too early
+		p.fail(missingBracket) // the pattern can be exhausted here only inside a character class
 		return 0
 	case !p.accept(`\`):
 		return p.next()

@@ -50,7 +50,7 @@ type flags struct{ fold, multiline, dotAll bool }
 
 // operand describes the last item in the translated pattern. A repetition operator that follows applies to this item.
 type operand struct {
-	start      int // in parser.out
+	start      int // the position of the operand in parser.out
 	size       int
 	count      int // the highest product of nested counts in it
 	isRepeated bool
@@ -125,7 +125,7 @@ func (p *parser) alternatives(f flags, depth int) (count int) {
 			afterOperator = true
 			continue
 		}
-		afterOperator = p.rest[0] == '{' // RE2/J takes even a literal brace for an operator
+		afterOperator = p.rest[0] == '{' // RE2/J counts even a literal brace as a repetition operator
 		switch {
 		case p.accept("|"):
 			p.out, last = append(p.out, '|'), operand{}

@@ -25,7 +25,7 @@ type Batcher[In, Out any] struct {
 
 	mu        sync.Mutex
 	latest    *batch[In, Out]
-	busyUntil time.Time // a batch that is opened before this time gathers
+	busyUntil time.Time // a batch that is opened before this time waits for more callers
 }
 
 type batch[In, Out any] struct {
@@ -40,8 +40,8 @@ type batch[In, Out any] struct {
 	hasResult bool
 }
 
-// Do adds an input to the next batch, and returns the batch's result. Only the function run of the batch's first caller is
-// called, with the inputs of all callers. The second result is false if that function has panicked.
+// Do adds an input to the next batch, and returns the batch's result. Each caller passes a function run, but only that of the
+// batch's first caller is called, with the inputs of all callers. The second result is false if that function has panicked.
 func (b *Batcher[In, Out]) Do(in In, run func([]In) Out) (_ Out, ok bool) {
 	b.mu.Lock()
 	own, gather := b.join(in)
@@ -82,7 +82,7 @@ func (b *Batcher[In, Out]) Await(ctx context.Context, in In, run func(context.Co
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if own.left++; own.left == len(own.in) {
-		own.hasBegun = true // a later caller must not get a cancelled run
+		own.hasBegun = true // close the batch, so that no later caller joins a cancelled run
 		own.cancel()
 	}
 	return none, ctx.Err()

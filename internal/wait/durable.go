@@ -12,7 +12,7 @@ type Durable[Offset ~int64] struct {
 	changed chan struct{}
 
 	mu  sync.Mutex
-	end Offset // after the last durable record
+	end Offset // the offset after the last durable record
 	err error  // the first failure; later reports do not count
 }
 
@@ -76,7 +76,7 @@ func Store[Shard, Record any, Offset ~int64, Log appender[Offset, Record]](
 	if err != nil || len(steps) == 0 {
 		return err
 	}
-	end := log.End() // not after the appends: it goes back when a write fails
+	end := log.End() // read End before the appends, because it goes back when a write fails
 	for _, step := range steps {
 		if err := log.Append(step); err != nil {
 			return err

@@ -22,7 +22,7 @@ type Backoff struct{ Pause, Max time.Duration }
 // Sleep waits for Pause, and doubles it up to Max. It returns the context's error.
 func (b *Backoff) Sleep(ctx context.Context) error { return Sleep(ctx, b.Next()) }
 
-// Next is like Sleep, but leaves the waiting to its caller.
+// Next returns the current Pause, and doubles it up to Max for the next call. Unlike Sleep, it does not wait.
 func (b *Backoff) Next() time.Duration {
 	pause := b.Pause
 	b.Pause = min(2*pause, b.Max)

@@ -38,7 +38,7 @@ func assemble(binaries map[string]string, tag string) (v1.ImageIndex, error) {
 			return nil, fmt.Errorf("the image for %s: %w", arch, err)
 		}
 		annotations := map[string]string{tagAnnotation: tag}
-		if len(binaries) == 1 { // of several images with one name, containerd would keep the last
+		if len(binaries) == 1 { // containerd would keep only the last of several images with one name
 			if annotations[containerdAnnotation], err = fullName(tag); err != nil {
 				return nil, err
 			}
@@ -137,7 +137,7 @@ func rootfs(binary string) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// write writes the layout's files to a tar, in a fixed order and without times.
+// write writes the index to a tar file as an OCI image layout. The files have a fixed order and a fixed time.
 func write(index v1.ImageIndex, out string) (err error) {
 	dir, err := os.MkdirTemp("", "kcoord-layout-")
 	if err != nil {

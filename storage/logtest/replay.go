@@ -13,7 +13,7 @@ import (
 type replayed struct {
 	latest  map[string]storage.Located           // by key
 	by      map[string]storage.Offset            // key → offset of the control record that committed its latest record
-	pending map[int64]map[string]storage.Located // producer → key
+	pending map[int64]map[string]storage.Located // producer id → key → pending record
 }
 
 func replay(recs []storage.Located) replayed {

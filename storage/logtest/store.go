@@ -57,7 +57,7 @@ func Key(class storage.Class, entity, rest string) []byte {
 	return append([]byte{byte(class), byte(len(entity))}, entity+rest...)
 }
 
-// A Durable stores the calls of a log's durable callback and checks them.
+// A Durable records the calls of a log's durable callback, and checks that they follow the callback's contract.
 type Durable struct {
 	mu       sync.Mutex
 	changed  sync.Cond

@@ -46,7 +46,7 @@ const (
 	ProducerEvent
 )
 
-// Class sorts the kinds that the API shows.
+// Class is a category of the event kinds that the API shows.
 type Class uint8
 
 const (

@@ -13,7 +13,7 @@ type LogStart struct {
 	Topic     string
 	Partition int32
 	Commit    time.Time // Event.At of the commit
-	Offset    int64     // the start
+	Offset    int64     // the log start offset
 	// WasSeenBefore means that kcoord saw this log start offset before the commit, while the group still had its old offset.
 	WasSeenBefore bool
 }

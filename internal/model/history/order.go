@@ -13,9 +13,10 @@ type Place struct {
 }
 
 // SetPlace gives a stored event its Place in the log, if a state machine has written it. Only for such events does the sequence
-// number show the order in the log. The watcher's events are ordered by their times instead, and the watcher keeps these times
-// from going back. They get only the sequence number, which shows whether they were written before the clock went back: see
-// orderWatched.
+// number show the order in the log.
+//
+// The watcher's events are ordered by their times instead, which the watcher keeps from going back. Such an event gets only the
+// sequence number of its Place. That number shows whether the event was written before the clock went back: see orderWatched.
 func (e *Event) SetPlace(at time.Time, sequence uint64) {
 	if e.Source != Coordinated {
 		e.Place.Sequence = sequence

@@ -14,20 +14,20 @@ const (
 	// Request means that a request of a client or an operator has caused the event. kcoord does not interpret the event's Detail.
 	Request Origin = iota
 
-	Undone        // the plan of an undo
-	GroupRestored // the plan that brings a deleted group back
-	RestoredTo    // the plan that brings back the offsets of a time
-	Cured         // the plan that ends a group's refusals
+	Undone        // an operator has undone a change
+	GroupRestored // an operator has brought a deleted group back
+	RestoredTo    // an operator has brought back the offsets of an earlier time
+	Cured         // an operator has ended a group's refusals with a cure
 
 	TopicDeleted   // offsets were deleted together with their topic
-	TopicReturned  // kcoord has put such offsets back
+	TopicReturned  // kcoord has put offsets back because their topic has returned
 	TopicMissing   // like TopicDeleted, but the topic exists; only plans give an event this origin
 	NewerAtBroker  // a restored group continues from the broker's offsets
 	MayHaveExpired // a deletion at the broker that cannot be told from an expiry
 	LostAtBroker   // __consumer_offsets was truncated
 	NotInLog       // a broker's coordinator shows a change that its log lacks
 	LogDeleted     // the brokers have lost __consumer_offsets
-	PastRefused    // a commit that may have skipped the records of refused ones
+	PastRefused    // a commit that may have skipped the records of refused transactions
 	WasOff         // a Gap during which history.enable was false
 	ClockWentBack  // a Gap that comes after watched events with later times
 
@@ -43,15 +43,15 @@ const (
 type reversal uint8
 
 const (
-	noUndo    reversal = iota // no undo can
-	undoOfOne                 // only the undo of one group
-	anyUndo                   // also the undo of many groups
+	noUndo    reversal = iota // the change cannot be undone
+	undoOfOne                 // only an undo of a single group reverses the change
+	anyUndo                   // an undo of many groups reverses the change too
 )
 
 // origins describes each Origin. Never reword a phrase: events and saved plans contain it.
 var origins = [...]struct {
 	phrase     string
-	isRepair   bool // only these phrases count in the reason of a plan
+	isRepair   bool // an operator's plan can name only these origins; other reasons give Request
 	reversedBy reversal
 	isByClient bool
 }{
@@ -92,7 +92,7 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 		return Expiry
 	case kind == Gap && named != WasOff && named != ClockWentBack:
 		return Compaction
-	case (named == PastRefused || named == FirstCommit) && (kind == Committed || kind == Jump): // no plan has these kinds
+	case (named == PastRefused || named == FirstCommit) && (kind == Committed || kind == Jump): // an operator's plan never writes events of these kinds
 		return named
 	case hasAuthor && !named.IsRepair():
 		return Request
@@ -139,7 +139,7 @@ const TimeLayout = "2006-01-02T15:04:05.000Z"
 // RestoreReason returns the reason of a plan with the origin RestoredTo.
 func RestoreReason(at time.Time) string { return RestoredTo.Phrase() + at.UTC().Format(TimeLayout) }
 
-// transactionPhrase is stored, too.
+// transactionPhrase begins the result of TransactionDetail. Never reword it, because stored events contain it.
 const transactionPhrase = "a transaction of producer "
 
 // TransactionDetail returns the Detail of a commit in a transaction whose transactional id is unknown.
@@ -152,7 +152,7 @@ func (e *Event) IsTransactional() bool {
 	return e.IsCommit && (e.Sender().TransactionalID != "" || strings.HasPrefix(e.Detail, transactionPhrase))
 }
 
-// HasSameCause reports whether two events have the same author and text.
+// HasSameCause reports whether two events have the same author and the same Detail.
 func (e *Event) HasSameCause(other *Event) bool { return e.By == other.By && e.Detail == other.Detail }
 
 // IsConfirmed reports whether an operator has confirmed the event: in the plan of one of kcoord's own commands, or with a Dismissal.

@@ -26,7 +26,7 @@ func (p Put) Entity() (id string, one bool) { return p.ID, false }
 // durable. Periodic samples of offsets have no such effect.
 type Written struct {
 	Key
-	Bytes int // of the key and the value; for a repeated event, by how much they have grown
+	Bytes int // the size of the key and the value; for a repeated event, only their growth
 	Hint  Hint
 	// Commit is the encoded event, if the event is an offset commit that replaces an earlier offset. Otherwise it is empty.
 	Commit string
@@ -77,7 +77,7 @@ type News struct {
 	// Changed lists the groups with new events that may change the result of restore.Mistakes. Each value is the time of the
 	// group's first new event.
 	Changed map[string]time.Time
-	// Commits has the recent events of commits.
+	// Commits has the recently written events that describe offset commits.
 	Commits []Written
 }
 

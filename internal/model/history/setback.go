@@ -2,11 +2,11 @@ package history
 
 import "time"
 
-// Setback is a time during which the clock may have been behind.
+// Setback is a period during which the clock may have been behind.
 type Setback struct {
-	From, To time.Time     // the dates that entries got
+	From, To time.Time     // the range of dates that history entries got during the period
 	By       time.Duration // how much too early these dates may be
-	End      time.Time     // its end on the right clock
+	End      time.Time     // when the period ended, according to the correct clock
 }
 
 // MayBeAfter reports whether a history entry with this date may really have been written after the time at. Its date would then

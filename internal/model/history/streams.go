@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// StreamsTopic is an internal topic of a Kafka Streams application. The times say when kcoord has noticed something.
+// StreamsTopic is an internal topic of a Kafka Streams application. Its times say when kcoord noticed that the topic had appeared
+// or disappeared, which may be later than the change itself.
 type StreamsTopic struct {
 	ID     [16]byte
-	SeenAt time.Time // first, with this id
+	SeenAt time.Time // when kcoord first saw the topic with this id
 	GoneAt time.Time // zero while the topic exists
 	// FormerGoneAt is the GoneAt of the previous topic with this name, or zero.
 	FormerGoneAt time.Time

@@ -8,7 +8,7 @@ import (
 
 // Txn has the details of an event of a transactional id. txn.Event says what they mean.
 type Txn struct {
-	ID     string // only if it is not the id of the history
+	ID     string // the transactional id; set only in the shard's common history, which covers many ids
 	Rule   uint8
 	Serial uint64
 	// One event can stand for several equal ones. SinceFirst and SinceLast say how long before Event.At the first and the latest
@@ -36,7 +36,7 @@ const (
 	fieldSinceLast
 	fieldIDBefore
 	fieldEpochBefore
-	fieldIDAfter // as the difference to the id before
+	fieldIDAfter // stored as the difference from the value of fieldIDBefore
 	fieldEpochAfter
 	fieldOtherPrincipal
 	fieldOtherClientID
@@ -65,7 +65,7 @@ func appendTxn(b []byte, t *Txn) []byte {
 	b = appendInt(b, fieldCode, int64(t.Code))
 	b = appendInt(b, fieldPartitions, int64(t.Partitions))
 	if t.ID != "" {
-		b = appendBytes(b, fieldTxnID, []byte(t.ID)) // it is never cut
+		b = appendBytes(b, fieldTxnID, []byte(t.ID)) // not appendText, which would truncate a long id
 	}
 	return b
 }

@@ -3,7 +3,7 @@ package history
 // Verdict says why restore.Judge has given a commit its Kind and its Standing. It is never stored.
 type Verdict uint8
 
-// Only PastDeleted is a fact.
+// The verdicts. PastDeleted is an observed fact, and the others are only suspicions.
 const (
 	NoVerdict Verdict = iota
 	PastDeleted

@@ -18,7 +18,7 @@ func decodeInto(r *Record, value []byte) *Record {
 	if json.Unmarshal(value, r) != nil || r.Topics == nil {
 		return &Record{Topics: map[string]Topic{}}
 	}
-	if r.Passed == 0 && r.Resumed == 0 && r.hasPassed() { // 0.6.0 has not stored the kind of the commit
+	if r.Passed == 0 && r.Resumed == 0 && r.hasPassed() { // release 0.6.0 did not store HasPlainCommit
 		r.HasPlainCommit = true
 	}
 	return r
@@ -83,7 +83,7 @@ func (c *Cache) Encode(r *Record) []byte {
 	for _, name := range slices.Sorted(maps.Keys(r.Topics)) {
 		t, at := r.Topics[name], len(value)
 		value = append(value, t.encoded...)
-		t.encoded = value[at:] // frees the earlier value
+		t.encoded = value[at:] // stop referring to the previous encoding, so that it can be freed
 		r.Topics[name] = t
 		value = append(value, ',')
 		c.size += topicBytes + partitionBytes*len(t.Partitions)

@@ -20,7 +20,7 @@ const MaxProducers = 256
 // Record describes the commits of a group that were refused because they named no member. Its times are in Unix milliseconds.
 type Record struct {
 	Topics map[string]Topic `json:"topics,omitempty"`
-	Count  int64            `json:"count"` // of all refusals
+	Count  int64            `json:"count"` // the number of all refused commits
 
 	// These fields describe the latest refusal.
 	At            int64  `json:"at"`
@@ -36,8 +36,8 @@ type Record struct {
 
 	// Inputs has the topics to which the group's members subscribed at the first refusal.
 	Inputs []string `json:"inputs,omitempty"`
-	// Began is the earliest time at which a producer with a refused commit may have had records that it had not processed. It is
-	// 0 until Record.Begin has run.
+	// Began is the earliest time from which a refused producer may have been holding unprocessed records. It is 0 until
+	// Record.Begin has run.
 	Began int64 `json:"began,omitempty"`
 	// IsPreceded means that another commit, such as an auto-commit, may have stored a transaction's offsets before kcoord refused
 	// that transaction.
@@ -96,7 +96,7 @@ type Partition struct {
 
 // Producer is a refused producer.
 type Producer struct {
-	Name Fingerprint `json:"name"` // of its transactional id
+	Name Fingerprint `json:"name"` // the hash of the producer's transactional id
 	ID   int64       `json:"id"`   // -1 if the broker owns the transactional id
 	// NextEpoch is the epoch of the producer's next transaction, unless the producer restarts. Transaction version 2 raises the
 	// epoch with each transaction.
@@ -108,7 +108,7 @@ type Producer struct {
 // Fingerprint is a hash of an id. Records store it in place of the id, which may be long.
 type Fingerprint uint64
 
-// FingerprintOf returns the same value in all releases.
+// FingerprintOf hashes an id. It returns the same value in all releases, because records store the result.
 func FingerprintOf(id string) Fingerprint {
 	h := fnv.New64a()
 	h.Write([]byte(id))
@@ -164,7 +164,7 @@ func (r *Record) WithoutEnded(current TopicIDs) *Record {
 	live.Topics = maps.Clone(r.Topics)
 	maps.DeleteFunc(live.Topics, func(name string, t Topic) bool {
 		id, exists := current(name)
-		return !exists && t.ID != [16]byte{} || isOtherTopic(t.ID, id) // a catalog lacks the topics without an id
+		return !exists && t.ID != [16]byte{} || isOtherTopic(t.ID, id) // a topic without an id is never in the catalog, so keep it
 	})
 	return &live
 }

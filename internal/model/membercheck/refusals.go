@@ -29,7 +29,7 @@ const (
 	// NotRestarted means that the group is now exempt from the member check, but that the producers whose commits were refused
 	// have not restarted yet.
 	NotRestarted
-	_ // released programs know the numbers
+	_ // unused; keeps the next number as released programs know it
 	// StaleMember means that the commit comes from a stale member. Kafka refuses such commits too.
 	StaleMember
 )
@@ -39,10 +39,10 @@ type Refusals struct {
 	Cause         Cause
 	Since, Last   time.Time
 	Count         int64
-	By            Client // of the last one
-	Code          int16  // only for StaleMember
+	By            Client // the sender of the latest refused commit
+	Code          int16  // the error code; set only for StaleMember
 	IsTxnAtBroker bool
-	HasNoOffset   bool // a refused partition has no way back, and no offset
+	HasNoOffset   bool // a partition had no offset before its first refusal, and still has none
 	IsHeld        bool // see Record.IsHeld
 	IsGuarded     bool // the broker owns the group
 
@@ -103,7 +103,7 @@ func (all partitions) firstOfEachKind() (kept partitions) {
 type Warning struct {
 	Group    string
 	By       Client
-	Version  int16 // of the request
-	Cause    Cause // zero if it was accepted
-	Unlogged int   // the commits since the group's previous warning
+	Version  int16 // the API version of the request
+	Cause    Cause // zero if the commit was accepted
+	Unlogged int   // how many warnings about the group were suppressed since the previous one
 }

@@ -28,7 +28,7 @@ type Group struct {
 	By   Client
 	Seen time.Time
 
-	IsAtBroker bool // and not guarded
+	IsAtBroker bool // the broker owns the group, and kcoord does not check its commits
 	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
 	Refusals   Refusals
 	// Denied counts the commits that were refused because they named no member. It is reset when the operator runs `kcoord groups
@@ -36,11 +36,11 @@ type Group struct {
 	Denied int64
 }
 
-// Report has the groups of some tables.
+// Report combines the groups of several Tables.
 type Report struct {
 	Groups      []Group
 	IsTruncated bool      // a full table has dropped groups
-	Since       time.Time // earlier commits are known only if they were refused
+	Since       time.Time // commits before this time are known only if they were refused
 }
 
 // Table tracks the groups of one shard whose transactional commits name no current member. It is soft state, but a group stays in

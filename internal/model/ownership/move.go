@@ -28,7 +28,7 @@ type Move struct {
 	// Serves is the owner from now on. Before a move ends with the broker as the owner, its Mover must delete the group's or id's
 	// Kafka records from kcoord's log. The private records are deleted together with the move.
 	Serves Owner `json:"serves"`
-	// Data belongs to the Mover.
+	// Data is the Mover's own state. Only the Mover interprets it.
 	Data []byte `json:"data,omitempty"`
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
@@ -41,7 +41,7 @@ type Move struct {
 	// The code that calls Mover.Step sets the following fields. A Mover may set Began itself, to restart its time limits.
 	Began time.Time `json:"began"`
 	Stamp Stamp     `json:"stamp"`
-	// IsResumed is true if an earlier start or leader logged this phase.
+	// IsResumed is true if this phase was logged before a restart, or by an earlier leader.
 	IsResumed bool `json:"-"`
 	// IsRetried is true if the previous attempt at this phase has failed.
 	IsRetried bool `json:"-"`
@@ -70,9 +70,9 @@ type Moving struct {
 
 // Mover carries out the phases that move either groups or transactional ids between the broker and kcoord.
 type Mover interface {
-	// Step carries out the logged phase, and returns the move with its next phase. The driver logs it, and then calls
-	// Step again. After an error the driver backs off and repeats the phase, and so does the next start after a crash. So
-	// a phase must be safe to repeat. To give up, return a phase that undoes the move. ctx ends when the node closes.
+	// Step carries out the logged phase, and returns the move with its next phase. The caller logs that phase, and then calls
+	// Step again. After an error, the caller backs off and repeats the phase. A restart after a crash repeats it too, so a phase
+	// must be safe to repeat. To give up, return a phase that undoes the move. ctx ends when the node closes.
 	Step(ctx context.Context, id string, m Move) (Move, error)
 }
 

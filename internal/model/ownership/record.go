@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// The key of a private record consists of a prefix, the length of the id, the id, and the record's label. The records of changes
-// of the owner have their own prefix, so that kcoord finds them at its start without reading the other records.
+// The key of a private record consists of a prefix, the length of the id, the id, and the record's label. The records of moves
+// have their own prefix, so that a starting node can find them without reading the other records.
 const (
 	KeyPrefix    = "kcoord.own."
 	MovePrefix   = KeyPrefix + "m"

@@ -25,13 +25,13 @@ type Inspect struct{ entity.Name }
 
 // Status is the response to Inspect.
 type Status struct {
-	Owner     Owner // Nobody: held or unknown
+	Owner     Owner // Nobody if a move delays the requests, or if the owner is unknown
 	Move      *Move // nil: none
 	IsGuarded bool
 	// Askers says when kcoord last forwarded a request of each member to the broker. It is soft state.
 	Askers     map[string]time.Time
-	Passed     time.Time         // the same for any member or commit
-	TxnCommits TxnCommits        // soft state, too
+	Passed     time.Time         // when kcoord last forwarded any member's request, or a change such as a commit
+	TxnCommits TxnCommits        // soft state
 	Records    map[string][]byte // the private records, by label
 }
 

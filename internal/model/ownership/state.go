@@ -45,9 +45,9 @@ const (
 type State struct {
 	move    *Move
 	records *record
-	outside *outside // soft state; nil until the name was found to be new or the broker's
+	outside *outside // soft state; nil until kcoord has learned whether the broker has the name
 	drained *drainedMembers
-	wasNew  bool // replaces outside after Created
+	wasNew  bool // keeps the result of WasNew after Created has cleared outside
 }
 
 // record is a private record in a linked list. A list is much smaller than a map for the one or two records of a group or
@@ -62,7 +62,7 @@ type record struct {
 // outside holds what is known about a group or transactional id that kcoord has not stored.
 type outside struct {
 	Answer
-	at         time.Time // when a new name was learned, or a name of the broker was last used
+	at         time.Time // when kcoord learned that the name is new; for a name of the broker, its last use
 	askers     map[string]time.Time
 	askerBytes int
 	prunedAt   time.Time
@@ -166,7 +166,7 @@ func (s *State) Apply(at int64, key, value []byte) {
 		if value != nil {
 			s.move = new(Move)
 			if err := json.Unmarshal(value, s.move); err != nil {
-				*s.move = Move{Phase: "unreadable", Problem: err.Error()} // holds the name, because either side may have it
+				*s.move = Move{Phase: "unreadable", Problem: err.Error()} // requests wait, because the owner may be either kcoord or the broker
 			}
 		}
 		return
@@ -255,7 +255,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 		current.IsGuarded = r.Kind == entity.Group && s.IsGuarded(has)
 		return current
 	case Learn:
-		if isOutside && current.Owner != Broker { // a claim or a give-back may be newer than the broker's response
+		if isOutside && current.Owner != Broker { // a late Learn must not undo a newer claim or give-back
 			s.learn(now, r.Answer)
 		}
 		return nil
@@ -291,7 +291,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 func (s *State) log(now time.Time, current Answer, r Log, write func(key, value []byte)) {
 	m := r.Move
 	if current.Owner == Broker && m.Serves == Broker {
-		m.Stamp = current.Stamp // the broker has served all the time
+		m.Stamp = current.Stamp // the broker remains the owner without interruption
 	}
 	if m.Phase != Done {
 		value, _ := json.Marshal(m) // cannot fail for these types

@@ -10,11 +10,11 @@ import (
 
 // TxnCommits describes the transactional commits to a group that have passed through kcoord, and that the broker has accepted.
 type TxnCommits struct {
-	WithMember time.Time // of the latest commit that named a member; zero: none
+	WithMember time.Time // the time of the latest commit that named a member, or zero
 	// WithoutMember is the time of the latest commit that named no member, or zero. Such a commit is forgotten once a later
 	// commit of the same transactional id names a member.
 	WithoutMember                   time.Time
-	TransactionalID, ClientID, Host string // of that commit
+	TransactionalID, ClientID, Host string // the sender of the commit at the time WithoutMember
 }
 
 // maxTxnCommits limits the length of each list in passedCommits. A full list drops its oldest entry.

@@ -54,7 +54,7 @@ func classify(err error) (advice string, isTemporary bool) {
 	case syscall.ENOBUFS, syscall.ENOMEM:
 		return ": free some memory, or raise the memory limit", true
 	case syscall.EPROTO, syscall.ENOPROTOOPT, syscall.ENETDOWN, syscall.ENETUNREACH, syscall.EHOSTDOWN, syscall.EHOSTUNREACH:
-		return "", true // Linux reports the errors of the new connection
+		return "", true // on Linux, these errors concern only the new connection, not the listener
 	}
 	te, ok := errors.AsType[interface {
 		error

@@ -22,7 +22,7 @@ type Buffer [Size]byte
 
 var (
 	idle = sync.Pool{New: func() any { return new(Buffer) }}
-	// In bytes.
+	// lent is the size of all buffers in use, and limit is its maximum, both in bytes.
 	lent, limit atomic.Int64
 )
 

@@ -20,7 +20,7 @@ type socket struct {
 	file     *os.File
 	addr     *net.TCPAddr
 	listener net.Listener // the latest result of Listen, even after it was closed; nil: the socket is unused
-	refuser  net.Listener // nil unless connections are reset
+	refuser  net.Listener // accepts new connections and resets them; nil unless the socket refuses connections
 }
 
 // The sockets are global, because inherited file descriptors belong to the whole process.
@@ -104,8 +104,8 @@ func RefuseUnused() (err error) {
 	return err
 }
 
-// refuse resets new connections in the background. After an orderly close, franz-go would assume that TLS is missing,
-// and would not retry. REQUIRES mu.
+// refuse resets new connections in the background. It does not close them in the orderly way, because franz-go would then assume
+// that TLS is missing, and would not retry. REQUIRES mu.
 func (s *socket) refuse() error {
 	l, err := net.FileListener(s.file)
 	if err != nil {

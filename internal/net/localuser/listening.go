@@ -37,7 +37,7 @@ func ListeningAt(address string) (_ Socket, exists bool) {
 }
 
 func socketAt(at netip.AddrPort) (_ Socket, exists bool) {
-	s, err := askNetlink(socket{at, netip.AddrPortFrom(at.Addr(), 0)}) // no connection has the port 0
+	s, err := askNetlink(socket{at, netip.AddrPortFrom(at.Addr(), 0)}) // only a listening socket has the remote port 0
 	if errors.Is(err, errors.ErrUnsupported) {
 		return searchListening(at)
 	}

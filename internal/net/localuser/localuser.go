@@ -19,7 +19,7 @@ import (
 // IsSupported reports whether the operating system tells who owns a socket.
 const IsSupported = runtime.GOOS == "linux"
 
-// The reasons why a connection has no user.
+// The reasons why the user of a connection cannot be determined.
 var (
 	ErrRemote  = errors.New("the caller is not on kcoord's machine")
 	ErrUnknown = errors.New("the operating system does not tell which user calls")
@@ -51,7 +51,8 @@ func Find(nameOrID string) (User, error) {
 	return ByID(int(id)), nil
 }
 
-// OwnsData reports whether the user could also change kcoord's files and its log.
+// OwnsData reports whether the user is root or the user that kcoord runs as. Such a user can change kcoord's files and its log
+// directly.
 func (u User) OwnsData() bool { return u.ID == 0 || u.ID == os.Geteuid() }
 
 // IsOperator reports whether the user may use kcoord without credentials.
@@ -76,7 +77,7 @@ func OperatorGroup() string {
 	return ""
 }
 
-// NotOperatorError is the refusal of a known user.
+// NotOperatorError means that the user of a connection is known, but is not an operator.
 type NotOperatorError struct{ User }
 
 func (e NotOperatorError) Error() string {
@@ -119,6 +120,6 @@ func mayBeUnmapped(id int) bool {
 	if cmp.Or(strings.TrimSpace(string(overflow)), "65534") != strconv.Itoa(id) {
 		return false
 	}
-	mapped, err := os.ReadFile("/proc/self/uid_map") // a kernel without user namespaces lacks it
+	mapped, err := os.ReadFile("/proc/self/uid_map") // the file is missing on a kernel without user namespaces
 	return !errors.Is(err, os.ErrNotExist) && !slices.Equal(strings.Fields(string(mapped)), []string{"0", "0", "4294967295"})
 }

@@ -34,7 +34,7 @@ func askNetlink(s socket) (Socket, error) {
 		socketID
 	}{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP}
 	question.NlMsghdr = unix.NlMsghdr{Len: uint32(binary.Size(question)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
-	question.Local, question.Remote = s.local.Addr().As16(), s.remote.Addr().As16() // these also match sockets of IPv4
+	question.Local, question.Remote = s.local.Addr().As16(), s.remote.Addr().As16() // in their IPv6 form, the addresses also match IPv4 sockets
 	binary.BigEndian.PutUint16(question.LocalPort[:], s.local.Port())
 	binary.BigEndian.PutUint16(question.RemotePort[:], s.remote.Port())
 	binary.NativeEndian.PutUint64(question.Cookie[:], 1<<64-1) // INET_DIAG_NOCOOKIE
@@ -60,9 +60,9 @@ func askNetlink(s socket) (Socket, error) {
 	} else if !netlinkHasWorked.Load() { // a missing socket gives the same error as a missing kernel module
 		return Socket{}, errors.ErrUnsupported
 	}
-	if !isFound || answer.Inode == 0 || answer.RemotePort != question.RemotePort { // without a connection, the kernel returns a listener
+	if !isFound || answer.Inode == 0 || answer.RemotePort != question.RemotePort { // if no connection matches, the kernel returns a listening socket
 		return Socket{}, ErrUnknown
 	}
-	local := netip.AddrFrom16(answer.Local).Unmap() // an address of IPv4 has only the first four bytes
+	local := netip.AddrFrom16(answer.Local).Unmap() // an IPv4 address fills only the first four bytes
 	return Socket{local.IsUnspecified(), int(answer.UID), uint64(answer.Inode)}, nil
 }

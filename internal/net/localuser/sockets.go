@@ -13,7 +13,7 @@ import (
 func addressOf(a net.Addr) netip.AddrPort { return parse(a.String()) }
 
 func parse(address string) netip.AddrPort {
-	at, _ := netip.ParseAddrPort(address) // no socket has the zero value
+	at, _ := netip.ParseAddrPort(address) // an invalid address gives the zero value, which matches no socket
 	return netip.AddrPortFrom(at.Addr().Unmap().WithZone(""), at.Port())
 }
 
@@ -60,8 +60,8 @@ type table struct {
 	read func(procfs.FS) (procfs.NetTCP, error)
 
 	mu     sync.Mutex
-	began  time.Time      // of the latest search
-	owners map[socket]int // its result
+	began  time.Time      // when the latest search began
+	owners map[socket]int // the result of the latest search: the user id of each socket
 }
 
 // Java uses IPv6 sockets for IPv4 addresses too, so an address does not show which table lists its socket.

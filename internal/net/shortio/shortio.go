@@ -21,7 +21,7 @@ const maxShort = 128 << 10
 // Socket either reads or writes. It is fastest if all calls pass the same connection. The zero value is ready for use.
 // It is not safe for concurrent use, and must not be copied after its first use.
 type Socket struct {
-	nc      *net.TCPConn // the connection of raw
+	nc      *net.TCPConn // the connection to which the field raw belongs
 	raw     syscall.RawConn
 	attempt func(fd uintptr) bool // kept between calls, because creating it allocates
 	op      operation
@@ -55,7 +55,7 @@ func (s *Socket) ReadArrived(src io.Reader, b []byte) int {
 	if !s.prepare(src, b, readArrived) {
 		return s.arrived.Read(src, b)
 	}
-	_ = s.raw.Read(s.attempt) // the next ordinary read fails too
+	_ = s.raw.Read(s.attempt) // after an error, the next ordinary read fails too and reports it
 	n := len(b) - len(s.rest)
 	s.rest = nil
 	return n
@@ -86,7 +86,7 @@ func (s *Socket) prepare(conn any, b []byte, op operation) bool {
 	return true
 }
 
-// transfer returns false if it must wait for the socket.
+// transfer reads or writes s.rest with raw system calls. It returns false if the caller must wait until the socket is ready.
 func (s *Socket) transfer(fd uintptr) (isDone bool) {
 	for {
 		switch n, errno := rawCall(fd, s.rest, s.op != write); errno {

@@ -16,7 +16,8 @@ type Pipe struct {
 	held              int // bytes in the pipe
 }
 
-// pool has the pipes of the process, because the limit of open files applies to the process.
+// pool holds the idle pipes, and counts all open ones. It is global, because the limit of open files applies to the whole
+// process.
 var pool = struct {
 	sync.Mutex
 	idle        []*Pipe

@@ -16,7 +16,7 @@ import (
 
 // These limits bound the memory that clients can take before they have authenticated.
 const (
-	maxHandshakes     = 256 // of one listener at a time
+	maxHandshakes     = 256 // how many handshakes one listener runs at a time
 	handshakePatience = 2 * time.Second
 	// maxHandshakeBytes is twice the size of the largest handshake message that Java accepts.
 	maxHandshakeBytes = 64 << 10
@@ -35,10 +35,10 @@ var (
 type Conn struct {
 	*tls.Conn
 	socket  *socket
-	writing sync.Mutex // held by Write, so that its records are sent when it returns
+	writing sync.Mutex // held during Write, so that Write's TLS records have been sent when it returns
 }
 
-// Accept runs a listener's handshake, until ctx ends. If that fails, it closes nc.
+// Accept runs the server's side of the TLS handshake, and gives up when ctx ends. If the handshake fails, Accept closes nc.
 func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -16,7 +16,8 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// The content decides the type of a store. Java does the same: Kafka's default type is JKS, but keytool writes PKCS12.
+// isJKS recognizes a JKS store by its content, and ignores the configured type. Java also goes by the content, which matters
+// because Kafka's default type is JKS, but keytool writes PKCS12.
 func (f source) isJKS() bool { return strings.HasPrefix(f.data, "\xfe\xed\xfe\xed") }
 
 // isPKCS12 reports whether the content starts like a long ASN.1 sequence.
@@ -71,8 +72,8 @@ func (s Settings) decodeKeystore(store, separateKey source) (*tls.Certificate, e
 	return own, nil
 }
 
-// chainOf returns the key with its certificate and that certificate's issuers, or nil. Stores may contain them in any
-// order, and also unrelated certificates.
+// chainOf returns the key with its certificate and that certificate's issuers, or nil if no certificate matches the key. certs
+// may be in any order, and may include unrelated certificates.
 func chainOf(key any, certs []*x509.Certificate) *tls.Certificate {
 	signer, isSigner := key.(crypto.Signer)
 	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool {
@@ -138,7 +139,7 @@ func (s Settings) pkcs12Trusted(data string) ([]*x509.Certificate, error) {
 	if certs, err := pkcs12.DecodeTrustStore([]byte(data), ""); err == nil { // unprotected, like Java's cacerts
 		return certs, nil
 	}
-	if _, first, others, err := pkcs12.DecodeChain([]byte(data), s.TruststorePassword); err == nil { // also a key store
+	if _, first, others, err := pkcs12.DecodeChain([]byte(data), s.TruststorePassword); err == nil { // a key store can serve as a trust store
 		return append(others, first), nil
 	}
 	return nil, fmt.Errorf("%w: create the store with keytool -importcert, or use a PEM file", err)
@@ -151,7 +152,7 @@ func (s Settings) loadJKS(data, password, setting string) (keystore.KeyStore, er
 	switch err := store.Load(unread, []byte(password)); {
 	case err == nil:
 		return store, nil
-	case err.Error() != "got invalid digest": // the library has no value for this error
+	case err.Error() != "got invalid digest": // the library exports no error value for a wrong checksum
 		return store, fmt.Errorf("%w: create the store again", err)
 	case password != "":
 		return store, s.errorf("the password is wrong: check $%s", setting)

@@ -25,7 +25,7 @@ var subjectAltName = asn1.ObjectIdentifier{2, 5, 29, 17}
 type Issuer struct {
 	stores   *Stores
 	validity time.Duration
-	key      *ecdsa.PrivateKey // of all issued certificates; it never leaves the process
+	key      *ecdsa.PrivateKey // the key of all issued certificates; it never leaves the process
 
 	mu     sync.Mutex
 	issued map[[sha256.Size]byte]issued // by the hash of the client's certificate
@@ -93,7 +93,7 @@ func (i *Issuer) sign(client *x509.Certificate, authority *tls.Certificate, now 
 		return nil, i.stores.settings().errorf("the certificate in $keystore.location has expired: replace it")
 	}
 	template := &x509.Certificate{
-		RawSubject: client.RawSubject, // encoding it again could change the principal
+		RawSubject: client.RawSubject, // copy the bytes: encoding the subject again could change the principal
 		NotBefore:  now.Add(-clockSkew),
 		NotAfter:   slices.MinFunc([]time.Time{now.Add(i.validity), client.NotAfter, authority.Leaf.NotAfter}, time.Time.Compare),
 		KeyUsage:   x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},

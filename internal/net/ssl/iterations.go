@@ -14,7 +14,7 @@ const (
 	maxDERDepth   = 32
 )
 
-// certificateBag precedes a certificate in a PKCS12 store.
+// certificateBag is the object identifier that precedes a certificate in a PKCS12 store.
 var certificateBag = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 
 // checkIterations fails if a PKCS12 store or an encrypted PKCS8 key demands too much work to derive its key. In each encryption

@@ -123,7 +123,7 @@ func decryptKey(block *pem.Block, password string) (any, error) {
 		return nil, err
 	}
 	cipher.NewCBCDecrypter(c, p.derive(password, forIV, des.BlockSize)).CryptBlocks(key.Data, key.Data)
-	return x509.ParsePKCS8PrivateKey(key.Data) // it ignores the padding
+	return x509.ParsePKCS8PrivateKey(key.Data) // the parser ignores the cipher's padding
 }
 
 // derive returns n bytes as described in RFC 7292, appendix B.2.

@@ -24,7 +24,7 @@ type attribute struct {
 	Value asn1.RawValue
 }
 
-// attributeSET is one part of a subject. encoding/asn1 needs the suffix SET.
+// attributeSET is one part of a certificate's subject. encoding/asn1 treats a type as an ASN.1 SET only if its name ends in SET.
 type attributeSET []attribute
 
 // Principal returns the name that Kafka gives a certificate's owner by default, such as "User:CN=alice,O=Example".

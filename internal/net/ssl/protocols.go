@@ -23,7 +23,7 @@ func (s Settings) parseProtocols() (p protocols, err error) {
 	if err != nil {
 		return p, err
 	}
-	var withSuites []uint16 // versions
+	var withSuites []uint16 // the TLS versions that at least one listed suite supports
 	supported := tls.CipherSuites()
 	for _, name := range splitList(s.CipherSuites) {
 		i := slices.IndexFunc(supported, func(c *tls.CipherSuite) bool { return c.Name == name })
@@ -47,7 +47,7 @@ func (s Settings) parseProtocols() (p protocols, err error) {
 	case "", "TLS", "SSL", "DEFAULT", "TLSV1.3":
 		p.clientMax = p.max
 	case "TLSV1.2", "TLSV1.1", "TLSV1":
-		p.clientMax = p.min // TLSv1.3 if only that is enabled
+		p.clientMax = p.min // TLSv1.2, unless only TLSv1.3 is enabled
 	default:
 		return p, s.errorf("$protocol %q is not supported: use TLSv1.3 or TLSv1.2", s.Protocol)
 	}

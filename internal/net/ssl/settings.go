@@ -17,7 +17,7 @@ const (
 type Settings struct {
 	Prefix string // precedes "ssl." in errors, such as "upstream."
 
-	KeystoreType             string // ssl.keystore.type: PEM, PKCS12 or JKS; the content decides
+	KeystoreType             string // ssl.keystore.type: PEM, PKCS12 or JKS; the actual type is detected from the content
 	KeystoreLocation         string // ssl.keystore.location
 	KeystorePassword         string // ssl.keystore.password; a secret
 	KeystoreKey              string // ssl.keystore.key: PEM text; a secret
@@ -25,7 +25,7 @@ type Settings struct {
 	KeyLocation              string // ssl.key.location: a PEM file with the key, if the key store has only certificates
 	KeyPassword              string // ssl.key.password; a secret
 
-	TruststoreType         string // ssl.truststore.type: PEM, PKCS12 or JKS; the content decides
+	TruststoreType         string // ssl.truststore.type: PEM, PKCS12 or JKS; the actual type is detected from the content
 	TruststoreLocation     string // ssl.truststore.location
 	TruststorePassword     string // ssl.truststore.password; a secret
 	TruststoreCertificates string // ssl.truststore.certificates: PEM text
@@ -76,7 +76,7 @@ func (s Settings) check() error {
 		return s.errorf("$truststore.location and $truststore.certificates are both set: remove one of them")
 	case s.ChecksClients() && s.ClientAuth != ClientAuthRequested && s.ClientAuth != ClientAuthRequired:
 		return s.errorf("$client.auth %q is unknown: use required, requested or none", s.ClientAuth)
-	case s.ChecksClients() && !s.HasTruststore(): // with the system's authorities, anybody could buy a certificate
+	case s.ChecksClients() && !s.HasTruststore(): // the system's authorities would let in anybody who buys a certificate
 		return s.errorf("client certificates cannot be checked without a trust store: set $truststore.location")
 	}
 	return nil

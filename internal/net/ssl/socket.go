@@ -16,18 +16,19 @@ const (
 	maxUrgentBytes = 512
 )
 
-// socket is the connection below TLS. crypto/tls writes one record at a time, so socket joins its writes.
+// socket is the connection below TLS. crypto/tls writes one record at a time, and socket combines these writes to save system
+// calls.
 type socket struct {
 	net.Conn
 
 	arrived   nowait.Socket
-	isPolling bool // Read does not wait
-	received  int  // bytes since the latest plain text
-	limit     int  // for received; 0: none
+	isPolling bool // if set, Read does not wait for data
+	received  int  // bytes read since TLS last yielded plain text
+	limit     int  // Read fails once received reaches this limit; 0: no limit
 
-	mu       sync.Mutex // a read can write too, such as an alert
+	mu       sync.Mutex // guards writes, because a TLS read can write too, such as an alert
 	gathered []byte     // records that are not sent yet; nil: each record is sent at once
-	writeErr error      // records are missing, so no later one may follow
+	writeErr error      // fails all later writes, because the stream now lacks some records
 }
 
 func (s *socket) Read(b []byte) (int, error) {

@@ -18,14 +18,16 @@ type Limit struct {
 	patience time.Duration
 
 	mu              sync.Mutex
-	served, waiting []*Place // the oldest one first
+	served, waiting []*Place // each list has the oldest connection first
 	timer           *time.Timer
 	lastLeft        time.Time // when a served connection last gave up its place by itself
 }
 
-// NewLimit returns a Limit that serves a fixed number of connections at once. If other connections are waiting, a served
-// connection can be evicted once the time patience has passed since it arrived. But while other connections keep finishing, each
-// one is served for at least half of that time. Otherwise honest clients in a long queue would evict each other.
+// NewLimit returns a Limit that serves a fixed number of connections at once. A waiting connection can evict a served one that
+// arrived longer ago than the duration patience.
+//
+// As long as connections keep finishing, each one is also served for at least half of patience. Without this minimum, honest
+// clients in a long queue would evict each other.
 func NewLimit(places int, patience time.Duration) *Limit {
 	return &Limit{places: places, patience: patience}
 }

@@ -7,7 +7,8 @@
 //
 // # Late requests
 //
-// The guards of package coordinator/txn compare connections by their sequence numbers. These rules keep the guards valid:
+// Package coordinator/txn has guards against requests that arrive late on a producer's earlier connection. They compare
+// connections by their sequence numbers. These rules keep the guards valid:
 //
 //   - A follower asks the leader for the numbers in the order in which it accepts the connections, and before their first
 //     response. So a producer's later connection has a higher number. For connections to different nodes, this holds only
@@ -19,8 +20,8 @@
 //
 // A follower relays one request of a connection at a time, so pipelined commits wait there. Their client may time out, and
 // send newer commits on its next connection. So the follower closes a connection whose requests wait behind slow ones. If the
-// leader is fast, writing a response soon shows that the client is gone. Until then, an old commit can overwrite a newer one, as
-// in Kafka.
+// leader is fast, the follower soon writes a response, and that write shows that the client is gone. Until then, an old commit can
+// overwrite a newer one, as in Kafka.
 //
 // Package api/leader encodes the messages with gob. So fields can be added, but not renamed.
 package relay
@@ -37,8 +38,8 @@ type Layout interface {
 	HasDataBrokers() bool
 	// HasSidecar reports whether clients reach kcoord at a broker's address.
 	HasSidecar(broker int32) bool
-	// NamesOtherSidecar reports whether the brokers name another sidecar than this broker's as the coordinator of a group or
-	// transactional id.
+	// NamesOtherSidecar reports whether the brokers name the sidecar of another broker as the coordinator of a group or
+	// transactional id. The argument broker is the broker behind the asking sidecar.
 	NamesOtherSidecar(name entity.Name, broker int32) bool
 }
 
@@ -52,8 +53,8 @@ type Request struct {
 	Broker     int32  // the broker behind the follower
 	Frame      []byte // with its length prefix
 
-	// KeepsEpoch is always true. It exists for a leader that still runs release 0.7.0 during an upgrade, which would otherwise
-	// stop producers by ending their epochs.
+	// KeepsEpoch is always true. It exists for upgrades in which the leader still runs release 0.7.0. Without this field, such a
+	// leader would stop producers by ending their epochs.
 	KeepsEpoch bool
 
 	// KafkaJSSigns is 0 if the guards against late requests apply to the client. The field must keep this name, because gob drops

@@ -3,10 +3,12 @@
 // A client that learns a new address for a broker drops its old connection, and repeats the requests in flight. Without
 // idempotence, the broker then writes their records twice. So rerouting a broker takes three steps:
 //
-//  1. The old gateway claims the broker in the quorum's roster. All gateways name its port while the claim lasts.
+//  1. The old gateway claims the broker in the quorum's roster. While the claim lasts, all gateways give clients the old
+//     gateway's port for that broker.
 //  2. When the broker is assigned to another gateway, the old one holds new Produce requests. It drops its claim once the
 //     broker has answered the earlier ones.
-//  3. All gateways name the new port. The old one closes each producer's connection, and does not forward its held request.
+//  3. All gateways give clients the new port. The old gateway closes each producer's connection, and does not forward its
+//     held request.
 //
 // Records of transactions need none of this, because the broker recognizes their duplicates. Records with acks=0 always pass,
 // because no client would repeat them.
@@ -35,11 +37,11 @@ type State int
 const (
 	Unrouted State = iota // the quorum has assigned the broker to no gateway
 	Assigned              // the broker is assigned to this gateway
-	Draining              // it is assigned to another one, but clients still get this gateway's address
+	Draining              // the broker is assigned to another gateway, but clients still get this one's address
 	Moved                 // clients get another gateway's address
 )
 
-// Gate admits the Produce requests of one broker's port.
+// Gate decides whether the Produce requests that arrive at one broker's port are forwarded, held or refused.
 type Gate struct {
 	wake chan<- struct{}
 
@@ -52,7 +54,7 @@ type Gate struct {
 	// Connections have rising numbers that begin at 1.
 	newest       uint64    // the newest connection that has sent a request
 	newestAtMove uint64    // the value of newest when the broker moved
-	refusesUntil time.Time // for newer connections
+	refusesUntil time.Time // until then, connections newer than newestAtMove are refused too
 }
 
 // NewGate returns an Unrouted gate. It signals wake when the result of IsClaimed may have changed.

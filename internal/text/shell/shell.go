@@ -87,7 +87,7 @@ func Quote(word string) string {
 		switch {
 		case r == '\'':
 			b.WriteString(`'\''`)
-		case r == '\n': // $(…) would drop it. It is the third character of IFS
+		case r == '\n': // $(…) would drop a newline, so take it from IFS, whose third character it is
 			b.WriteString(`'"${IFS#??}"'`)
 		case isUnprintable(r):
 			b.WriteString(`'"$(printf '` + formatBytes(`\%03o`, word[:size]) + `')"'`)

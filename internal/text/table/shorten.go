@@ -6,7 +6,7 @@ import "sort"
 // the same.
 type shortener struct {
 	width int
-	start int // quarters of the width that belong to the start of the cell; the rest belongs to its end
+	start int // how many quarters of the width show the start of the cell; the rest shows its end
 }
 
 // starts are the possible values of shortener.start, in order of preference. The start of a name is usually easier to

@@ -98,8 +98,8 @@ type limitedReader struct {
 	in        io.Reader
 	limit     Limit
 	size      int64
-	lines     int // complete ones
-	lineBytes int // of the current line
+	lines     int // the number of complete lines so far
+	lineBytes int // the length of the current line so far
 	err       error
 }
 

@@ -24,7 +24,7 @@ func Read(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := Settings.check(0, bytes.Count(raw, []byte("\r")), 0); err != nil { // Decode also ends lines there
+	if err := Settings.check(0, bytes.Count(raw, []byte("\r")), 0); err != nil { // Decode treats \r as a line end too
 		return "", withPath(file, err)
 	}
 	return Decode(raw), nil

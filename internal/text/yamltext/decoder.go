@@ -50,7 +50,7 @@ func estimateEntries(text []byte) (entries int) {
 		case ',', '[', '{':
 			entries++
 		case ':', '-', '?':
-			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] > '~' { // YAML has line breaks outside ASCII
+			if i+1 == len(text) || text[i+1] <= ' ' || text[i+1] > '~' { // a byte above '~' may begin one of YAML's non-ASCII line breaks
 				entries++
 			}
 		}

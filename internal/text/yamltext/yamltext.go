@@ -17,8 +17,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Node returns a node with a string. If the string contains characters that table.JSON escapes, it must be in
-// quotes.
+// Node returns a YAML node for a string. The node is in double quotes if the string has unprintable characters, because
+// table.JSON escapes these, and YAML allows escapes only in double quotes.
 func Node(s string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
 	if strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {

@@ -19,7 +19,7 @@ type Scheduler struct {
 	closed      bool
 	running     bool
 	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
-	granting    sync.WaitGroup // calls of db in the method grant; Unregister waits for them
+	granting    sync.WaitGroup // counts the calls of grant that are using db; Unregister waits for them
 	endManual   func()         // ends the latest context of UntilPostponed
 }
 
@@ -36,7 +36,7 @@ func (c *Scheduler) Start() {
 	c.grant()
 }
 
-// Pause is how long compactions wait after one has found no room.
+// Pause is how long compactions are suspended after one of them has run out of disk space.
 const Pause = 5 * time.Second
 
 // Postpone suspends compactions for the duration Pause.
@@ -99,8 +99,8 @@ func (c *Scheduler) acquire() bool {
 	return true
 }
 
-// release frees the compaction slot. It reports whether TrySchedule has refused a compaction meanwhile. Pebble does not
-// ask again for that one.
+// release frees the compaction slot. It reports whether TrySchedule has refused a compaction meanwhile. The caller must then call
+// grant again, because pebble does not repeat a refused request.
 func (c *Scheduler) release() (refused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,7 +35,7 @@ func Wrap(f vfs.File) vfs.File {
 
 type file struct {
 	vfs.File
-	buf     []byte // the content from the offset start on
+	buf     []byte // the file's content from the position in the field start onward
 	start   int64  // a multiple of blockSize
 	isDirty bool   // buf has bytes that were not written to the file
 }

@@ -22,8 +22,8 @@ type Sender struct {
 
 	mu    sync.Mutex
 	queue []byte
-	// idle is the socket while it is plain TCP and Run has nothing to write. Send then writes to it directly, which saves
-	// waking another goroutine.
+	// idle is the connection's socket while Run has nothing to write, and otherwise nil. It is set only for plain TCP. Send
+	// writes to it directly, which saves waking another goroutine.
 	idle syscall.RawConn
 }
 
@@ -74,7 +74,7 @@ func (s *Sender) Run(ctx context.Context) {
 			backoff = minBackoff
 		}
 		s.mu.Lock()
-		s.queue, s.idle = nil, nil // the queue may begin in the middle of a frame
+		s.queue, s.idle = nil, nil // drop the queue, because it may begin in the middle of a frame
 		s.mu.Unlock()
 		select {
 		case <-ctx.Done():

@@ -48,7 +48,7 @@ func parseChunk(b []byte) (c chunk, ok bool) {
 	if len(b) < manifestHeader || b[typeAt] == 0 || int(b[typeAt]) > 4*len(headerSizes) {
 		return c, false
 	}
-	const full, first, last = 0, 1, 3 // each kind of header has four types
+	const full, first, last = 0, 1, 3 // a chunk's position in its record; each kind of header has four types, one per position
 	kind, position := (b[typeAt]-1)/4, (b[typeAt]-1)%4
 	c = chunk{header: headerSizes[kind], isFirst: position == full || position == first, isLast: position == full || position == last}
 	end := c.header + int(binary.LittleEndian.Uint16(b[lengthAt:]))
@@ -74,8 +74,8 @@ type recordFile struct {
 	data      []byte
 	walNumber uint32 // 0 for a MANIFEST
 
-	end        int    // the offset up to which records has found valid chunks
-	syncOffset uint64 // of the last chunk before end
+	end        int    // the offset up to which the method records has found valid chunks
+	syncOffset uint64 // the sync offset in the last chunk before end
 }
 
 func (f *recordFile) restOfBlock(at int) []byte {

@@ -15,11 +15,11 @@
 //   - Pebble ends a WAL with a trailer, and syncs it, before it creates the next one. So only the newest WAL can be torn.
 //   - The sequence numbers of the batches have no gaps, from the MANIFEST through all WALs.
 //   - Each chunk of a WAL has a sync offset. The bytes before that offset cannot be torn.
-//   - A small file has the end of the latest sync. It is written after that sync, so it can only be too low. Pebble never
-//     uses a WAL's number again, so the file also stays true while a release runs that ignores it.
+//   - A small file records how far the newest WAL was synced. It is written after the sync, so its value can only be too
+//     low. Pebble never uses a WAL's number again, so the value stays true even if a release that ignores the file runs.
 //
-// WrapWAL and NoteWAL add evidence while the database is open. Check also accepts databases without it, and
-// pebble needs no change to read databases with it.
+// WrapWAL and NoteWAL add evidence while the database is open. Check also accepts databases without this evidence,
+// and an unmodified pebble can read databases that have it.
 //
 // # Limits
 //
@@ -27,7 +27,8 @@
 // pages. Beyond that end, Check misses damage in the last synced write, and damage that reaches to the end of the WAL, such
 // as a truncation. Without WrapWAL, it can miss damage in the last few writes.
 //
-// In the first WAL of a database, a zeroed sector also looks like a torn tail, so end that WAL before any write.
+// In the first WAL of a database, a zeroed sector also looks like a torn tail. So the caller must make pebble switch to
+// a new WAL before it writes any data.
 //
 // Check reads no tables, because a start must be fast. Pebble verifies each block of a table when it reads the block.
 package pebblecheck

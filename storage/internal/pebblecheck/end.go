@@ -14,7 +14,7 @@ const (
 	// endFile records how far the newest WAL was synced (see syncedEnd). Pebble ignores the file. Its name sorts before the WALs.
 	// So if a program copies an open database in that order, the copied file never points beyond the end of the copied WAL.
 	endFile = "000000.synced"
-	// The file has the WAL's number, the length and a checksum, in little-endian order.
+	// endFile contains the WAL's number, the synced length and a checksum, in little-endian order.
 	endChecksumAt, endSize = 16, 20
 )
 

@@ -73,7 +73,7 @@ func (f *correctedWAL) afterSync(err error) error {
 	if err != nil {
 		return err
 	}
-	if f.end != nil && f.synced < f.chunksEnd && f.chunksEnd <= f.written { // a write may have failed
+	if f.end != nil && f.synced < f.chunksEnd && f.chunksEnd <= f.written { // after a failed write, chunksEnd may be beyond written
 		f.end.write(f.chunksEnd)
 	}
 	f.synced = f.written

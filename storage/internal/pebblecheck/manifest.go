@@ -53,7 +53,7 @@ func (d *Database) readManifest(number uint64) error {
 func (m *manifest) apply(record []byte) {
 	fields := bytes.NewBuffer(record)
 	next := func() uint64 {
-		n, _ := binary.ReadUvarint(fields) // 0 at the end, which is no tag
+		n, _ := binary.ReadUvarint(fields) // 0 at the end of the record, and no field has the tag 0
 		return n
 	}
 	for {

@@ -14,8 +14,8 @@ func (d *Database) DeleteObsoleteWALs() error {
 	if len(obsolete) == 0 {
 		return nil
 	}
-	// A killed process may have left the MANIFEST or its marker unsynced. After a power failure, pebble would then need
-	// these WALs again.
+	// Sync first, because a killed process may have left the MANIFEST or its marker unsynced. A power failure could then bring
+	// back an older MANIFEST, which still needs these WALs.
 	err := d.syncManifest()
 	for i := 0; i < len(obsolete) && err == nil; i++ {
 		err = d.fs.Remove(d.fs.PathJoin(d.dir, walFiles.name(obsolete[i])))

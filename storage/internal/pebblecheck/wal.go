@@ -49,12 +49,14 @@ func (d *Database) checkWALs() error {
 // checkWALsExist checks that the oldest and the newest WAL exist. A missing WAL between them shows as a gap in the sequence
 // numbers.
 //
-// All files take their numbers from one counter. While pebble opens a database, it sets oldestWAL to a number without a file. It
-// then creates a MANIFEST, a WAL and an OPTIONS file, in this order. Each later oldestWAL has a file.
+// The MANIFEST's oldestWAL does not always have a file. All files take their numbers from one counter. While pebble opens a
+// database, it sets oldestWAL to a number without a file. It then creates a MANIFEST, a WAL and an OPTIONS file, in this order.
+// Each later value of oldestWAL has a file.
 //
-// So oldestWAL must have a file if it is newer than the MANIFEST. But pebble also replaces a MANIFEST that is too large. In that
-// case, the file that NoteWAL writes proves that the start was complete, and oldestWAL must have a file if it is newer than the
-// OPTIONS file.
+// So oldestWAL must have a file if its number is higher than the MANIFEST's. That test is not enough, because pebble also
+// replaces a MANIFEST that is too large, and the new one gets a higher number. So oldestWAL must also have a file if its number
+// is higher than the OPTIONS file's. This second test applies only if the file that NoteWAL writes proves that pebble had
+// finished opening.
 func (d *Database) checkWALsExist(live []uint64, synced syncedEnd) error {
 	m, created := d.manifest, noteFiles.numbers(d.names)
 	if m.oldestWAL > m.number || optionsFiles.newest(d.names) < m.oldestWAL && m.oldestWAL <= noteFiles.newest(d.names) {
@@ -82,7 +84,7 @@ func (f *recordFile) hasTrailer() bool {
 	return bytes.HasPrefix(f.data[f.end:], trailer)
 }
 
-// mayBeTorn is for a WAL whose records end at a bad chunk. It reports whether a crash can have caused that chunk.
+// mayBeTorn reports whether a crash can have caused the bad chunk at which the records of a WAL end.
 func (f *recordFile) mayBeTorn() bool {
 	previous, distinct := f.syncOffset, 0
 	for c := range f.laterChunks() {
@@ -90,7 +92,7 @@ func (f *recordFile) mayBeTorn() bool {
 			return c.at == f.end || f.hasUnwrittenSector(c.at)
 		}
 		if c.syncOffset < previous || c.syncOffset > uint64(c.at) {
-			continue // a stored value that looks like a chunk
+			continue // not a real chunk, but stored data that looks like one
 		}
 		if distinct == 0 || c.syncOffset > previous {
 			previous = c.syncOffset

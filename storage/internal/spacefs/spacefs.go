@@ -1,6 +1,6 @@
 // Package spacefs keeps a full disk from failing pebble's writes. If a write finds no space, the package frees some of the
-// reserved space and repeats the write. That is safe, because such a write has changed nothing that a retry could hide. A failed
-// sync is never repeated.
+// reserved space and repeats the write. That is safe, because a write that fails for lack of space loses no earlier data. A
+// failed sync is never repeated.
 package spacefs
 
 import (

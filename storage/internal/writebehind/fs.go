@@ -11,7 +11,7 @@ import (
 
 // Options configure an FS. All are required.
 type Options struct {
-	// MaxBytes is the size of the queue at which further changes wait.
+	// MaxBytes limits the memory of the queue. While the queue is larger, further changes block.
 	MaxBytes int64
 	// IsNeeded reports whether changes must still be queued. It is called when the queue is empty. Once it has returned false,
 	// all later changes go straight to the disk.
@@ -26,7 +26,7 @@ type Options struct {
 type FS struct {
 	vfs.FS
 	queue  queue
-	tables sync.Map // *table by name, until it is on the disk
+	tables sync.Map // a *table for each new table that is not on the disk yet, by file name
 }
 
 // Wrap returns an FS that queues the changes to base. The writes of base must wait, and not fail, while the disk is full.
@@ -135,7 +135,7 @@ type file struct {
 	vfs.File // answers the calls that change nothing
 	fs       *FS
 	name     string
-	onDisk   vfs.File // only changes may use it, because the first one sets it
+	onDisk   vfs.File // set by the first queued change, so only queued changes may use it
 	table    *table   // nil for other files
 }
 

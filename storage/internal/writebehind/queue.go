@@ -7,7 +7,7 @@ import (
 
 // change is a call of the underlying file system.
 type change struct {
-	bytes int64 // of memory
+	bytes int64 // the memory that the change takes while it is queued
 	run   func() error
 }
 
