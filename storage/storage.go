@@ -62,7 +62,8 @@ const (
 	Header Class = iota
 	// Body records, such as committed offsets, are read when the entity is loaded.
 	Body
-	// Orphan records belong to no entity. They have a type that this version does not know, and are kept for a later
+	// Orphan records belong to no entity, as far as the Index can tell. They include kcoord's private records, which are read by
+	// their keys (see OrphanReader). They also include records whose keys this version cannot decode, which are kept for a later
 	// version.
 	Orphan
 )

@@ -48,7 +48,7 @@ type shard struct {
 	recs    []storage.Located
 	durable storage.Offset
 	end     storage.Offset
-	cached  *shown // nil after durable records were deleted
+	cached  *shown // nil until first use, and after durable records were deleted
 }
 
 var _ storage.Backend = (*Backend)(nil)
@@ -172,7 +172,7 @@ func (l *Log) Append(recs []storage.Record) error {
 	return nil
 }
 
-// checkReplaces panics if the field Replaces of the next record points to a record that it does not replace.
+// checkReplaces panics if r.Replaces points to a record that r does not replace. The record r is about to be appended.
 func (s *shard) checkReplaces(r storage.Record) {
 	if r.Replaces == 0 {
 		return
@@ -181,7 +181,7 @@ func (s *shard) checkReplaces(r storage.Record) {
 	if at < 0 || at >= s.end {
 		panic(fmt.Sprintf("memlog: shard %d: the record at offset %d cannot replace one at %d", s.id, s.end, at))
 	}
-	// Clean may have removed a record that was already superseded.
+	// The replaced record may be missing, because Clean removes superseded records.
 	if i, found := s.search(at); found && (s.recs[i].Value == nil || !bytes.Equal(s.recs[i].Key, r.Key)) {
 		panic(fmt.Sprintf("memlog: shard %d: key %q at offset %d does not replace %q = %q at %d", s.id, r.Key, s.end, s.recs[i].Key, s.recs[i].Value, at))
 	}

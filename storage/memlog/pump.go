@@ -61,7 +61,7 @@ func (b *Backend) deliver() {
 func (b *Backend) settle(st step) {
 	s := st.log.shard
 	if st.log.failed != nil {
-		return // lost because an earlier step failed
+		return // this step is lost, because an earlier step has failed
 	}
 	if st.err == nil || st.written {
 		s.durable = max(s.durable, st.end)

@@ -7,12 +7,12 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// shown contains the latest durable record of each key of a shard, and the durable pending records. The rules are in
-// storage.Txn.
+// shown is the state that loads and scans of a shard see: the latest durable record of each key, and the durable pending records.
+// storage.Txn describes the rules for pending records.
 type shown struct {
 	latest   map[string]latest // by key
 	pending  map[pendingKey]storage.Located
-	replayed int // number of records
+	replayed int // how many of the shard's durable records have been replayed
 }
 
 // latest is the latest record of a key. The record no longer belongs to a transaction, even if it was written in one.

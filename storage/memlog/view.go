@@ -73,7 +73,7 @@ func (l *Log) ScanBodies(entities []string, visit func(entity int, at storage.Of
 	})
 }
 
-// ScanEntities implements storage.Log. A scan is no Load, so Backend.OnLoad does not apply.
+// ScanEntities implements storage.Log. Unlike Load, it does not call the function that was passed to Backend.OnLoad.
 func (l *Log) ScanEntities(entities []string, visit func(entity int, at storage.Offset, r storage.Record) bool) error {
 	for i, entity := range entities {
 		wantsMore := true

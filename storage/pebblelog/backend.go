@@ -29,13 +29,13 @@ type Backend struct {
 	opts  Options
 	db    *pebble.DB
 	lock  io.Closer
-	// behind queues pebble's writes if the disk was full at the start, and is nil otherwise. A write is durable only after
-	// behind.Wait has returned.
+	// behind is a file system that queues pebble's writes. It is set only if the disk was full at the start. A write is then
+	// durable only after behind.Wait has returned.
 	behind *writebehind.FS
 
-	commitQueue   queue[*shard]        // shards with a write set
+	commitQueue   queue[*shard]        // shards with new records to write
 	reportQueue   queue[durableReport] // calls of the durable callbacks that are due
-	foldQueue     queue[*shard]        // shards with a long tail
+	foldQueue     queue[*shard]        // shards with many records to copy to the key table
 	cleanQueue    queue[*shard]        // shards with many superseded records
 	tails         totalWeight
 	deferralTimer *time.Timer   // calls foldOld
@@ -46,7 +46,7 @@ type Backend struct {
 
 	compactions     compactions.Scheduler
 	compactionTimer *time.Timer     // starts the compactions
-	untilClose      context.Context // for waiting for a compaction
+	untilClose      context.Context // ends when Close begins, which cancels waits for compactions
 	endWaiting      context.CancelFunc
 
 	// builders contains the batch builders that no write set uses. The shards share them, so that memory depends on the
@@ -62,9 +62,9 @@ type Backend struct {
 	failOnce       sync.Once
 	failure        atomic.Pointer[error]
 	pebblePanicked atomic.Bool // pebble panicked while it held a lock, so it cannot be closed
-	opening        atomic.Bool // the package function Open is running; errors that watchFS reports are not fatal then
+	opening        atomic.Bool // set while Open runs; errors from watchFS are not fatal then
 	stopping       atomic.Bool // Close has begun, so cleanings stop early
-	closing        atomic.Bool // Close is at its end; it returns errors, and they are not fatal
+	closing        atomic.Bool // Close is closing pebble; errors are then returned instead of being fatal
 
 	// A checkpoint locks walCopy while it copies pebble's WAL. Writes lock it for reading.
 	walCopy sync.RWMutex
@@ -127,8 +127,8 @@ func openLocked(dir string, index storage.Index, opts Options, lock io.Closer, i
 	return b, nil
 }
 
-// beginUse registers a use of the database, which ends with uses.Done. Close waits for it. beginUse returns false if
-// the backend is closed.
+// beginUse registers a use of the database, so that Close waits for it. The caller ends the use with b.uses.Done. beginUse
+// returns false if the backend is closed.
 func (b *Backend) beginUse() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

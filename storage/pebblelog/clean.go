@@ -21,8 +21,8 @@ const maxCleanChunk = 2 << 20
 const (
 	restPerCleaning = 9 // as a multiple of the previous cleaning's duration
 	maxCleaningRest = 2 * time.Second
-	// maxCleaningBacklog is a multiple of the growth at which a cleaning is due. Once a shard's log has grown that much, the
-	// cleaner no longer rests between shards.
+	// maxCleaningBacklog limits how far the cleaner may fall behind. The cleaner stops resting between shards once a shard's log
+	// has grown by this many times the amount that triggers a cleaning.
 	maxCleaningBacklog = 3
 )
 
@@ -164,7 +164,7 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(sto
 			return nil, nil, err
 		}
 		if len(value) == 0 {
-			continue // a presence row
+			continue // a presence row, which only says that an entity exists
 		}
 		r, err := parseRow(value)
 		if err != nil {

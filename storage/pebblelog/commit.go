@@ -175,7 +175,7 @@ func (b *Backend) reportLoop() {
 // report calls the durable callback of a Log. The Log is not fenced yet, because fence waits for the report.
 func (b *Backend) report(r durableReport) {
 	switch {
-	case r.log.failed: // a commit was published during Depose
+	case r.log.failed: // the Log already got an error; a commit can still finish during Depose
 	case r.confirmed != nil:
 		r.confirmed()
 	default:

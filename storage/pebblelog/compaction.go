@@ -22,8 +22,8 @@ const maxCompactionDelay = time.Second
 // stopWrites is the number of sublevels in L0 at which pebble stops writes.
 const stopWrites = 24
 
-// compactionDelay returns how long compactions wait after a start. If a process keeps ending within this time, every
-// start adds a sublevel to L0. So there is no delay if L0 already has at least half as many sublevels as stopWrites.
+// compactionDelay returns how long compactions wait after a start. There is no delay once L0 has stopWrites/2 sublevels. Every
+// start adds a sublevel, so a process that keeps ending during the delay would otherwise fill L0 until pebble stops writes.
 func (b *Backend) compactionDelay() time.Duration {
 	if b.db.Metrics().Levels[0].Sublevels >= stopWrites/2 {
 		return 0
@@ -80,17 +80,17 @@ const (
 	maxFutile   = 3
 )
 
-// reclaimer frees the space of deleted and superseded records while the disk is short of space. Without it, that work would wait
-// for further writes, and tombstones would stay for a day.
+// reclaimer frees the space of deleted and superseded records while the disk is short of space. Without the reclaimer, cleaning
+// and compaction would run only after further writes, and tombstones would stay for a day.
 type reclaimer struct {
 	*Backend
 	disk         *diskspace.Disk
 	cleaned      map[storage.ShardID]int64 // the end of each log at its latest cleaning
 	written      int64                     // Disk.Written after the latest compaction
-	isDue        bool                      // a compaction must follow a cleaning
+	isDue        bool                      // a shard was cleaned, so a compaction must follow
 	hasDeletions bool                      // a cleaning has found tombstones since the latest flush
 
-	ended  time.Time // of the latest pass
+	ended  time.Time // when the latest pass ended
 	rest   time.Duration
 	futile int // passes in a row that have freed little
 }
@@ -128,8 +128,9 @@ func (b *Backend) reclaimLoop() {
 	}
 }
 
-// hasRested reports whether the next pass may begin. A pass can rewrite all data, and a shared disk may stay short of space for
-// weeks. So each futile pass makes the pause before the next one four times as long, unless the disk is full.
+// hasRested reports whether the reclaimer has paused long enough to begin its next pass. A pass can rewrite all data, and a
+// shared disk may stay short of space for weeks. So each pass that frees little space makes the next pause four times as long,
+// unless the disk is full.
 func (r *reclaimer) hasRested(level diskspace.Level) bool {
 	if level >= diskspace.Full {
 		r.futile = 0
@@ -140,7 +141,8 @@ func (r *reclaimer) hasRested(level diskspace.Level) bool {
 
 func (r *reclaimer) hasWrittenMuch() bool { return r.disk.Written()-r.written > 2*r.disk.Unit() }
 
-// measureBacklog reports the size of L0 and of the level into which it is compacted.
+// measureBacklog tells the Disk how many bytes wait for a compaction: the size of L0, and of the level into which L0 is
+// compacted.
 func (r *reclaimer) measureBacklog() {
 	levels := r.db.Metrics().Levels
 	var base int64
@@ -150,8 +152,8 @@ func (r *reclaimer) measureBacklog() {
 	r.disk.SetBacklog(levels[0].TablesSize + base)
 }
 
-// reclaim cleans the shards that have changed. It may compact between two shards, because cleaning a shard first takes more
-// space.
+// reclaim cleans the shards that have changed, and then compacts the database. On a full disk it may also compact between two
+// shards, because a cleaning uses extra space until a compaction follows.
 func (r *reclaimer) reclaim() error {
 	r.compactions.Start()
 	r.written = r.disk.Written()
@@ -187,9 +189,9 @@ func (r *reclaimer) forgetTombstone(storage.Offset, []byte) bool {
 	return true
 }
 
-// mayFlush reports whether L0 has room for another sublevel, because pebble stops all writes at stopWrites sublevels. Ordinary
-// flushes may use half of that limit. After groups were deleted, a flush may use three quarters, because the tombstones can
-// shrink a compaction until it fits on the disk.
+// mayFlush reports whether L0 has room for the sublevel that a flush adds. Pebble stops all writes at stopWrites sublevels, so
+// ordinary flushes may use only half of that limit. After groups were deleted, a flush may use three quarters, because the
+// flushed tombstones can shrink a compaction until it fits on the disk.
 func (r *reclaimer) mayFlush() bool {
 	sublevels := r.db.Metrics().Levels[0].Sublevels
 	if r.hasDeletions {

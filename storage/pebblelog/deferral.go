@@ -15,8 +15,9 @@ const (
 	// maxDeferredOrphans limits the orphans (records without an entity) that wait to be copied to the key table, and so the size
 	// of one fold. Few orphans are ever superseded, so waiting gains little.
 	maxDeferredOrphans = 10_000
-	// minCharge is the minimum number of bytes that a deferred step or orphan counts against Options.DeferredBytes. Each of them
-	// takes about a quarter of minCharge in a tailIndex, so this minimum also limits the memory of those indexes.
+	// minCharge is the minimum number of bytes that a step or an orphan counts against Options.DeferredBytes while its copy to
+	// the key table is deferred. Each step or orphan takes about a quarter of minCharge in a tailIndex. So Options.DeferredBytes
+	// also limits the memory of those indexes.
 	minCharge = 700
 	// The copy of a batch to the key table is deferred in the hope that newer records supersede the batch. The delay is between
 	// deferralTime and twice deferralTime. An older batch is unlikely to be superseded.
@@ -29,15 +30,16 @@ const (
 // weight is the size in bytes of batches that are not in the key table yet.
 type weight struct {
 	due      int64 // counts against Options.FoldBytes and Options.FoldTotalBytes
-	deferred int64 // does not count against them
-	charged  int64 // counts against Options.DeferredBytes; at least deferred
+	deferred int64 // bytes whose copy is put off; they do not count against the limits for due
+	charged  int64 // counts against Options.DeferredBytes; never less than the field deferred
 }
 
 // totalWeight sums the sizes (see weight) of the batches that are not in the key table yet, over all shards.
 type totalWeight struct{ due, deferred, charged atomic.Int64 }
 
-// weight returns how much the batch counts against the limits. That is its uncompressed size if a fold has to read it, and its
-// size in the log if a fold only deletes it.
+// weight returns how much the batch counts against the size limits for records that are not in the key table yet. A batch
+// normally counts with its uncompressed size. A superseded batch counts with its size in the log, because it is deleted without
+// being read.
 func (b *tailBatch) weight() weight {
 	switch {
 	case b.isSuperseded:
@@ -64,12 +66,12 @@ func (s *shard) tailWeight() weight {
 	return s.tail.weight
 }
 
-// excess compares the size of the records that are not in the key table yet, summed over all shards, with the two limits. Each
-// result is the number of bytes above its limit, and is negative if there is room.
+// excess returns by how many bytes the records that are not in the key table yet exceed their limits, summed over all shards. The
+// result due is for Options.FoldTotalBytes, and charged is for Options.DeferredBytes. A result is negative if there is room.
 func (b *Backend) excess() (due, charged int64) {
-	// Superseded batches count as due, and they lie between the deferred batches in the log. So the limit for due bytes grows
-	// with the deferred bytes. With a fixed limit, the superseded batches would force the deferred ones to be copied to the key
-	// table early.
+	// The limit for due bytes grows with the deferred bytes. Superseded batches count as due, and they lie between the deferred
+	// batches in the log. The log is copied to the key table in order, so with a fixed limit they would force the deferred
+	// batches to be copied early.
 	maxDue := max(b.opts.FoldTotalBytes, b.tails.deferred.Load()/3)
 	return b.tails.due.Load() - maxDue, b.tails.charged.Load() - b.maxCharged()
 }
@@ -102,8 +104,9 @@ func (s *shard) endOfNextFold() storage.Offset {
 	return s.end
 }
 
-// foldOld copies to the key table the steps that were already durable at its previous call. It does so in the shards that have
-// deferred batches or orphans. Orphans count because they may be tombstones that free much disk space.
+// foldOld copies old records to the key table: those that were already durable at the previous call of foldOld. It handles only
+// the shards that have deferred batches, or orphans that wait to be copied. Orphans matter because they may be tombstones that
+// free much disk space.
 func (b *Backend) foldOld() {
 	if b.opts.DeferredBytes == 0 || !b.beginUse() {
 		return

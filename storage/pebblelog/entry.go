@@ -46,7 +46,7 @@ func (e *entryEncoder) put(numbers ...int64) {
 // decodedEntry contains the write sets of an entry. They share the memory of the encoded entry.
 type decodedEntry struct {
 	sets []decodedSet
-	// batches and superseded hold the elements of all write sets. Each set has a subslice of them.
+	// batches and superseded are the backing arrays for the fields of the same names in each decodedSet.
 	batches    []decodedBatch
 	superseded []storage.Offset
 

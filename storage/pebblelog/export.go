@@ -137,7 +137,7 @@ type importer struct {
 	options sstable.WriterOptions
 	paths   []string
 	table   *sstable.Writer // nil between two tables
-	size    int             // of the keys and values in table
+	size    int             // bytes of the keys and values in the current table
 }
 
 func (im *importer) add(key, value []byte) error {

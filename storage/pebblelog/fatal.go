@@ -63,11 +63,11 @@ func (b *Backend) err() error {
 func (b *Backend) withAdvice(cause error) error {
 	const damaged = "%w: stored data is damaged: check the disk, and keep the whole data folder (--data), which may be the only copy; %s (https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#a-damaged-disk)"
 	switch {
-	case errors.Is(cause, storage.ErrFormat): // it has its own advice
+	case errors.Is(cause, storage.ErrFormat): // this error already says what to do
 		return cause
 	case !isCorruption(cause):
 		return fmt.Errorf("%w: %s", cause, advice(cause))
-	case strings.HasSuffix(b.dir, restoringSuffix): // only the caller knows the source of a staged folder
+	case strings.HasSuffix(b.dir, restoringSuffix): // a restore: only its caller knows which backup is damaged
 		return cause
 	case b.opts.Replicated:
 		return fmt.Errorf(damaged, cause, "replace this node's disk only if the quorum has a leader without it")

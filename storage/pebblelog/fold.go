@@ -10,17 +10,17 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// maxFoldChunk limits how many bytes of the log are read into memory and copied to the key table in one pebble batch. After a
-// crash, each such chunk rewrites the rows of all busy keys. So the records that typically wait to be copied should fit into one
-// chunk.
+// maxFoldChunk is the maximum size of a chunk: a part of the log that is read into memory and copied to the key table in one
+// pebble batch. The records that typically wait to be copied should fit into one chunk. Otherwise a start after a crash would
+// rewrite the rows of all busy keys once for each chunk.
 const maxFoldChunk = 4 << 20
 
-// maxFolds limits how many shards copy records to the key table at the same time, which bounds the memory for their chunks. After
-// a crash, the clients' requests make all shards start that at once.
+// maxFolds limits how many shards copy records to the key table at the same time, which bounds the memory for these records.
+// After a crash, the clients' requests make all shards start copying at once.
 const maxFolds = 4
 
-// queueFold queues a shard for copying its log to the key table if too many records wait for that, in this shard or in all shards
-// together.
+// queueFold queues a shard for copying its log to the key table, if too many records wait to be copied. The limit may be exceeded
+// in this shard, or in all shards together.
 func (b *Backend) queueFold(s *shard) {
 	long := b.tailsExceed(0) || s.tailWeight().due >= b.opts.FoldBytes
 	if long && s.foldQueued.CompareAndSwap(false, true) {
@@ -28,8 +28,8 @@ func (b *Backend) queueFold(s *shard) {
 	}
 }
 
-// foldLoop copies the recent records of the queued shards to the key table. While too many records wait in all shards together,
-// it also copies those of the shards with the most.
+// foldLoop copies the recent records of the queued shards to the key table. While the limits for all shards together are
+// exceeded, it also copies the records of the shards with the largest backlog.
 func (b *Backend) foldLoop() {
 	var shards []*shard
 	for {
@@ -102,16 +102,17 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 }
 
 // foldForRead copies the records that a read needs to the key table, even if later steps are superseding them. The function end
-// returns the offset up to which to copy, or 0 if the key table already has those records. It runs with shard.mu held.
+// returns the offset up to which to copy, or 0 if the key table already has those records. That function runs with shard.mu held.
 //
-// The result is a snapshot of the database from before the next fold, because that fold may store only a part of a step.
+// The result is an iterator over a snapshot of the database. The caller must read from it, because a later fold may store only a
+// part of a step in the key table.
 func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {
 	s.mu.Lock()
 	folded := s.tail.folded
 	s.mu.Unlock()
 	iter, err := s.b.db.NewIter(nil)
 	s.mu.Lock()
-	isComplete := end() == 0 && s.tail.folded == folded // so the tail had none of the records at the time of the snapshot
+	isComplete := end() == 0 && s.tail.folded == folded // if true, the snapshot's key table has all needed records
 	s.mu.Unlock()
 	if err != nil || isComplete {
 		return iter, err
@@ -119,7 +120,7 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 	iter.Close()
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	durable := storage.Offset(s.durable.Load()) // first, so that the fold includes each needed step below it
+	durable := storage.Offset(s.durable.Load()) // read before end(), so that the fold covers all needed steps below durable
 	s.mu.Lock()
 	to := end()
 	size := s.tail.sizeBelow(to)
@@ -168,7 +169,7 @@ func (s *shard) foldChunk(to, durable storage.Offset, tailBytes int64) (size int
 		foldPool.Put(f)
 		<-s.b.foldSlots
 		if err != nil {
-			s.pending = nil // it may contain changes from a part of the chunk
+			s.pending = nil // the failed fold may have left partial changes in s.pending
 		}
 	}()
 	f.shard = s

@@ -15,13 +15,13 @@ import (
 type fold struct {
 	shard *shard
 
-	// Reading the chunk.
+	// The state of reading the chunk, which is the part of the log that this fold copies.
 	arena       []byte // copies of the batches, uncompressed
 	skips       skips
 	passed      int // number of batches in skips that the fold has passed
 	batches     []foldBatch
-	txns        map[int64]int // producer → the unit of its open transaction
-	current     int           // the unit of the batch that is being read
+	txns        map[int64]int // producer → index in batches of the first batch of its open transaction
+	current     int           // the foldBatch.unit of the batch that is being read
 	storedBytes int64         // size of the chunk in the log
 	readBytes   int64         // size of the chunk, uncompressed
 
@@ -31,7 +31,8 @@ type fold struct {
 	runs    []run
 	rowKeys []byte // memory for the rows' keys in the key table
 
-	// entities contains the entities of the chunk, and whether the chunk has a live record of each.
+	// entities has each group or transactional id with records in the chunk. The value is true if the chunk has a live record of
+	// it.
 	entities    map[string]bool
 	entityNames []string
 
@@ -41,10 +42,10 @@ type fold struct {
 
 // foldRow is the row of a record key.
 type foldRow struct {
-	rowKey    []byte // in the key table
+	rowKey    []byte // the row's key in the key table
 	recordKey []byte
 	latest    row
-	unit      int // of the latest record's batch
+	unit      int // the foldBatch.unit of the batch that contains the latest record
 }
 
 // foldPool reuses the memory of folds, which is as large as their chunk.
@@ -66,8 +67,8 @@ func (f *fold) reset() {
 	}
 }
 
-// read reads the chunk and collects the latest record of each key. It skips a record if its replacement lies below the offset
-// durable. It returns the end of the chunk.
+// read reads the next chunk of the log, and collects the latest record of each key. It skips a superseded record if the record
+// that replaces it lies below the offset durable. It returns the offset at which the chunk ends.
 func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.Offset, error) {
 	s := f.shard
 	s.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// run is a range of a fold's rows that are in the order of the key table.
+// run is a range of indexes in fold.rows. The rows in this range are already sorted by their keys in the key table.
 type run struct{ from, to int }
 
 // buildRows builds the key that each row has in the key table, and sorts the rows. Most records have the same entity as
@@ -51,8 +51,9 @@ func (f *fold) buildRows() {
 	f.sortRows()
 }
 
-// sortRows sorts the runs. Usually each run contains all rows of one entity, so the runs do not overlap. If the runs
-// overlap, all rows must be sorted, which takes ten times as long.
+// sortRows puts the rows in key order by sorting the runs, which are ranges of rows that are already sorted. Usually each run
+// contains all rows of one entity, so the runs do not overlap. If they overlap, all rows must be sorted, which takes ten times as
+// long.
 func (f *fold) sortRows() {
 	slices.SortFunc(f.runs, func(a, b run) int { return bytes.Compare(f.rows[a.from].rowKey, f.rows[b.from].rowKey) })
 	for i := 1; i < len(f.runs); i++ {
@@ -178,14 +179,14 @@ type foldBatch struct {
 	base storage.Offset
 	size int64 // bytes in the log
 	unit int   // the index of the unit's first batch in fold.batches
-	// live counts the reasons to keep the unit: one for each record that is the latest of its key, and one for each other reason.
-	// Only the first batch of a unit has the count.
+	// live counts the reasons to keep the unit in the log. Each record that is the latest of its key counts once. An open
+	// transaction and a call of keepBatch count too. Only the first batch of a unit has the count.
 	live int
 }
 
 // beginBatch adds a batch to the fold. The batches of a transaction form one unit, which is kept or deleted as a whole. The unit
-// is kept at least until the transaction's marker is read. If the transaction began before this chunk of the log, the unit is
-// kept even then, because the earlier records need the marker.
+// cannot be deleted before the fold has read the transaction's marker. If the transaction began before this chunk of the log, the
+// fold never deletes the unit, because the earlier records need the marker.
 func (f *fold) beginBatch(batch *recordbatch.Batch, size int) {
 	b := foldBatch{base: storage.Offset(batch.BaseOffset), size: int64(size), unit: len(f.batches)}
 	if producer := batch.ProducerID; !batch.Plain() {

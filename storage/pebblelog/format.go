@@ -126,8 +126,8 @@ func prepareDB(fs vfs.FS, dir string, mustSync bool) error {
 	return nil
 }
 
-// openPebble opens the database for writing. It also has each new WAL noted in a file, so that the check at the next start can
-// detect a lost WAL.
+// openPebble opens the database for writing. Whenever pebble later creates a WAL, a separate file records the WAL's number, so
+// that the next start can detect a lost WAL.
 func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	path := b.opts.FS.PathJoin(b.dir, dbFolder)
 	o := b.pebbleOptions()
@@ -135,11 +135,12 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	if writesBehind {
 		b.behind = b.writeBehind(o.FS)
 		o.FS = b.behind
-		// The caller must know whether the disk is blocked before it accepts requests.
+		// Wait until the queued writes are on disk, or until one has to wait for space. The caller must know which is the case
+		// before it accepts requests.
 		defer func() { _, _ = b.opts.Space.RunUnlessBlocked(b.behind.Wait) }() // a failure ends the backend
 	}
 	o.EventListener.WALCreated = func(wal pebble.WALCreateInfo) {
-		if wal.Err != nil || b.opening.Load() || !b.behind.HasEnded() { // a note must not reach the disk before its WAL
+		if wal.Err != nil || b.opening.Load() || !b.behind.HasEnded() { // NoteWAL's file must not reach the disk before the WAL
 			return
 		}
 		defer b.opts.Writes.end(b.opts.Writes.begin())
@@ -152,8 +153,9 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	if b.db, err = pebble.Open(path, o); err != nil || !isNew {
 		return err
 	}
-	// Pebble creates the first WAL before it raises its format version, so that WAL has no sync offsets. A flush makes pebble
-	// start a new WAL. Pebble panics if the flush fails, so clear b.opening, which lets watchFS report the failure first.
+	// Flush, so that pebble starts a new WAL. The first WAL has no sync offsets, because pebble creates it before it raises its
+	// format version. Pebble panics if the flush fails. So clear b.opening first, which lets watchFS report the failure before
+	// the panic.
 	b.opening.Store(false)
 	if err := b.db.Flush(); err != nil {
 		return errors.Join(err, b.db.Close())

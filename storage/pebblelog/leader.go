@@ -12,9 +12,9 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// fullEntry is the uncompressed size at which a raft entry accepts no more write sets, and a write set accepts no more steps. A
-// write set holds one shard's new records. So an entry has at most twice this size, plus one step. An entry contains at most one
-// write set of each shard.
+// fullEntry is the uncompressed size at which a raft entry or a write set (one shard's new records) is full. A full entry accepts
+// no more write sets, and a full write set accepts no more steps. So an entry has at most twice this size, plus one step. An
+// entry contains at most one write set of each shard.
 const fullEntry = 1 << 20
 
 // Leader is the storage.Backend of a replica while it leads its quorum. It ends with its term.
@@ -24,8 +24,8 @@ type Leader struct {
 	current func() bool
 
 	queue     queue[request]
-	proposing sync.WaitGroup           // the goroutine of queue
-	inFlight  atomic.Pointer[proposal] // Apply takes it
+	proposing sync.WaitGroup           // waits for proposeLoop
+	inFlight  atomic.Pointer[proposal] // the proposal that waits for Apply, or nil
 	applied   chan struct{}            // gets a signal when Apply is done with the proposal
 
 	ending sync.Once
@@ -75,7 +75,7 @@ func (l *Leader) Open(id storage.ShardID, durable func(storage.Offset, error)) (
 	if err := l.Err(); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
-	_, done, err := l.b.useShard(id, "open") // folds the records of earlier terms, which Load would miss
+	_, done, err := l.b.useShard(id, "open") // copies the records of earlier terms to the key table, where Load looks
 	if err != nil {
 		return nil, cmp.Or(l.Err(), err)
 	}

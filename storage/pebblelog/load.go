@@ -51,7 +51,7 @@ func (l *Log) Load(entity []byte, visit func(storage.Offset, storage.Record) err
 		hasPending = s.seekPending(iter, entity)
 	}
 	defer iter.Close()
-	if err := iter.Error(); err != nil { // the next seek would clear it
+	if err := iter.Error(); err != nil { // check now, because the next seek would clear the error
 		return fmt.Errorf("read shard %d: %w", s.id, err)
 	}
 	// Everything is read with the same iterator, which is a snapshot.
@@ -180,14 +180,14 @@ func (l *Log) Entities(visit func(entity []byte, headers []storage.Located, pend
 }
 
 // entityScan collects the header records of each entity during a scan of the key table. An entity begins with its presence row,
-// which says that the entity exists, and its headers follow. Headers without a presence row are tombstones.
+// which says that the entity exists, and its headers follow. If an entity has no presence row, all of its headers are tombstones.
 type entityScan struct {
 	shard      *shard
 	visit      func([]byte, []storage.Located, bool) error
 	hasPending map[string]bool // entities with pending records
 
 	entity  []byte // the entity of the last presence row
-	open    bool   // entity has not been visited yet
+	open    bool   // true until the current entity has been passed to visit
 	headers []storage.Located
 	bytes   []byte // keys and values of headers
 	scratch []byte

@@ -24,8 +24,9 @@ type Options struct {
 	// without reading them.
 	//
 	// The limits keep a start after a crash short. FoldTotalBytes should be well below MemTableBytes, because folds then delete
-	// most superseded records before pebble writes them to a table. If many batches are deferred (see DeferredBytes), they
-	// outlast a memtable anyway. So the limit for all shards is a third of their size, if that exceeds FoldTotalBytes.
+	// most superseded records before pebble writes them to a table. A low limit does not help if many batches are deferred (see
+	// DeferredBytes), because these outlast a memtable anyway. So the effective limit for all shards is the larger of
+	// FoldTotalBytes and a third of the deferred bytes.
 	FoldBytes, FoldTotalBytes int64
 
 	// DeferredBytes lets batches with live records stay out of the key table for longer than FoldBytes and FoldTotalBytes allow.

@@ -32,9 +32,10 @@ func (b *Backend) pebbleOptions() *pebble.Options {
 		MaxOpenFiles:       b.opts.MaxOpenFiles,
 		// Writes wait when more than two memtables are waiting for their flush.
 		MemTableStopWritesThreshold: 3,
-		// Every Load reads L0, so it must stay small. But a compaction of L0 may rewrite the whole key table.
+		// This threshold is a compromise. L0 must stay small, because every Load reads it. But compactions of L0 must be rare,
+		// because each may rewrite the whole key table.
 		L0CompactionThreshold: 8,
-		// L0 needs room for everything that is flushed before the compactions start.
+		// Compactions are delayed after a start, so L0 needs room for everything that is flushed until then.
 		L0StopWritesThreshold: stopWrites,
 		Logger:                logger{b},
 		EventListener:         events,
@@ -101,7 +102,7 @@ func (l logger) Fatalf(format string, args ...any) {
 // writes hang. The same can happen while pebble opens, when it flushes the records that a crash has left.
 func (b *Backend) events() *pebble.EventListener {
 	return &pebble.EventListener{
-		// This runs in a goroutine, because pebble holds a lock that Start needs.
+		// Start the compactions from another goroutine, because pebble holds a lock here that Start needs.
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { go b.compactions.Start() },
 		BackgroundError: func(err error) {
 			if errors.Is(err, spacefs.ErrPostponed) {

@@ -23,7 +23,7 @@ type pendingRecords struct {
 
 // pendingRow is a producer's pending record of one key.
 type pendingRow struct {
-	row     // its value is only set while changed is true
+	row     // row.value is set only while changed is true
 	entity  string
 	class   storage.Class
 	stored  bool // the key table has a row for this producer and key; the row may contain an earlier record
@@ -189,7 +189,7 @@ func (f *fold) commitPending(producer int64, key string, p *pendingRow, control 
 			return err
 		}
 	}
-	if !p.changed { // its value is in the key table
+	if !p.changed { // an earlier fold has read the record, so its value is only in the key table
 		stored, found, err := f.shard.readRow(pendingKey(nil, f.shard.id, []byte(p.entity), p.class, []byte(key), producer))
 		if err != nil {
 			return err

@@ -93,7 +93,7 @@ func (l *Log) scan(entities []string, regions []byte, visit func(int, storage.Of
 	defer done()
 	s := l.shard
 	iter, err := s.foldForRead(func() storage.Offset {
-		end := s.tail.control + 1 // it may commit pending records of any entity
+		end := s.tail.control + 1 // the last control record may commit pending records of any entity
 		for _, entity := range entities {
 			end = max(end, s.tail.entities.endOf(entity))
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// keySum is a sum of the hashes of keys. It guards against a wrong Record.Replaces, which would lose a record. A record with a
-// value adds its key to the sum of its own batch. A record that replaces an earlier one subtracts its own key from the sum of the
-// earlier record's batch. If a batch's sum then differs from the sum of its remaining records, a fold skips nothing of that
-// batch.
+// keySum is a checksum over the keys of a batch's live records: the sum of their hashes. It detects a wrong Record.Replaces,
+// which would otherwise lose a record. Each record with a value adds its key to the sum of its own batch. If it replaces an
+// earlier record, it also subtracts its key from the sum of that record's batch. A fold recomputes the sum from the batch's
+// remaining records, and skips none of the batch's records if the two sums differ.
 type keySum uint64
 
 var keySeed = maphash.MakeSeed()
@@ -73,8 +73,8 @@ type skips struct {
 	records offsetSet
 }
 
-// copySkips fills the argument into with the records that a fold may skip. These are the records below the offset to that were
-// replaced by a durable later record. It reuses the memory that into already has.
+// copySkips copies to the argument into the set of records that a fold may skip. A record qualifies if its offset is less than
+// the argument to, and a durable later record has replaced it. copySkips reuses the memory of the argument into.
 func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.batches = into.batches[:0]
 	n, _ := x.search(to)
@@ -86,8 +86,8 @@ func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.records = offsetSet{x.replaced.first, append(into.records.words[:0], x.replaced.words...)}
 }
 
-// matches checks the records of an uncompressed batch that are neither skipped nor tombstones. It reports whether the keySum of
-// their keys equals want.
+// matches reports whether the live records of an uncompressed batch have the keySum want. It leaves out tombstones, and the
+// records that s lists as superseded.
 func (s *skips) matches(batch *recordbatch.Batch, want keySum) bool {
 	var sum keySum
 	for it := batch.Iter(); it.Next(); {
@@ -100,7 +100,7 @@ func (s *skips) matches(batch *recordbatch.Batch, want keySum) bool {
 
 // offsetSet is a set of offsets, stored as a bitmap. It takes one bit for each offset from its lowest to its highest member.
 type offsetSet struct {
-	first int64 // the number of words[0], if offset 0 were in word 0
+	first int64 // words[0] covers the offsets from first*wordBits on
 	words []uint64
 }
 

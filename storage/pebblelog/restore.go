@@ -27,8 +27,8 @@ type Restoration struct {
 	fs      vfs.FS
 	dir     string
 	release func() error
-	// keepsStaged means that Close must not delete the staged folder while the data folder is missing. The staged folder tells
-	// Open that a restore is unfinished. Without it, Open would create an empty log.
+	// keepsStaged keeps Close from deleting the staged folder while the data folder is missing. The staged folder tells Open that
+	// a restore is unfinished. If both folders were missing, Open would create an empty log.
 	keepsStaged bool
 	isComplete  bool   // see Continue
 	keepAs      string // see KeepReplaced
@@ -59,7 +59,7 @@ func undoRename(fs vfs.FS, dir string) error {
 	if !IsRestoring(fs, dir) || !exists(fs, fs.PathJoin(old, formatFile)) {
 		return nil
 	}
-	if err := CheckUnlocked(fs, old); err != nil { // that Commit is still running
+	if err := CheckUnlocked(fs, old); err != nil { // the Commit that moved it is still running
 		return err
 	}
 	return errors.Join(fs.RemoveAll(dir), fs.Rename(old, dir), syncFolder(fs, fs.PathDir(dir)))
@@ -115,9 +115,9 @@ func (r *Restoration) MarkAlone() error {
 	return finishFormat(r.fs, r.Staged())
 }
 
-// Continue declares that the staged folder has all records of the data folder that it replaces. It reports whether the data
-// folder is known to have all acknowledged records. If so, Commit does not mark the new folder as restored. The result is false
-// for a replica, for a folder that has lost its last writes, and for one that is still marked from an earlier restore.
+// Continue declares that the staged folder has all records of the data folder that it replaces. It reports whether that data
+// folder is known to have all acknowledged records. If so, nothing is lost, and Commit does not mark the new folder as restored.
+// The result is false if the data folder belongs to a replica, has lost its last writes, or is still marked as restored.
 func (r *Restoration) Continue() (isComplete bool) {
 	format, err := readFormat(r.fs, r.dir)
 	if err == nil {
@@ -191,7 +191,7 @@ func CheckRestore(fs vfs.FS, checkpoint, dir string) error {
 	if checkpoint == dir+restoringSuffix {
 		return fmt.Errorf("%w: %s is no checkpoint: an interrupted restore has left it", storage.ErrFormat, checkpoint)
 	}
-	if exists(fs, fs.PathJoin(checkpoint, lockFile)) { // a node's log, which must not change while it is copied
+	if exists(fs, fs.PathJoin(checkpoint, lockFile)) { // the source may be a node's data folder, which must not be in use
 		if err := CheckUnlocked(fs, checkpoint); errors.Is(err, storage.ErrLocked) {
 			return err
 		}
@@ -208,9 +208,9 @@ func CheckUnlocked(fs vfs.FS, dir string) error {
 	return release()
 }
 
-// lockFolder locks a data folder. It creates a missing folder, so that a kcoord that starts during the restore cannot
-// create it. The returned function unlocks the folder. If lockFolder has created the folder and nothing was restored
-// into it, the function also removes it.
+// lockFolder locks a data folder, and returns a function that unlocks it. If the folder is missing, lockFolder creates it, so
+// that a kcoord that starts during the restore finds it locked. In this case the returned function removes the folder again,
+// unless something was restored into it.
 func lockFolder(fs vfs.FS, dir string) (release func() error, err error) {
 	_, missing := fs.Stat(dir)
 	if err := makeFolder(fs, dir); err != nil {

@@ -24,7 +24,7 @@ type shard struct {
 	id storage.ShardID
 
 	opening sync.Mutex  // held while the shard is opened or loaded
-	loaded  atomic.Bool // set while opening is held
+	loaded  atomic.Bool // changes only while the mutex opening is held
 
 	durable atomic.Int64 // the end of the last synced write set
 
@@ -39,7 +39,8 @@ type shard struct {
 	writeSet      []*recordbatch.Builder // no batch is empty
 	writeSetLog   *Log                   // the Log that appended the records
 	writeSetBegan time.Time              // when the first record was appended
-	// fullSets are earlier write sets that each wait for a raft entry of their own. They occur only in a quorum.
+	// fullSets are earlier write sets that have reached the size fullEntry. Each waits to be proposed in a separate raft entry.
+	// They occur only in a quorum.
 	fullSets []writeSet
 
 	foldQueued  atomic.Bool
@@ -75,7 +76,8 @@ func (s *shard) fence(leader *Leader) error {
 	return cmp.Or(s.b.err(), leader.Err())
 }
 
-// ensureLoaded loads the shard. For a loaded shard it does not lock shard.opening, whose holder may wait for Apply.
+// ensureLoaded loads the shard if necessary. It does not lock shard.opening if the shard is already loaded, because the holder of
+// that lock may be waiting for Apply.
 func (s *shard) ensureLoaded() error {
 	if s.loaded.Load() {
 		return nil
@@ -205,7 +207,7 @@ type Log struct {
 	shard   *shard
 	durable func(storage.Offset, error)
 	leader  *Leader // nil outside a quorum
-	failed  bool    // durable got an error; owned by the report loop
+	failed  bool    // the durable callback has received an error; owned by the report loop
 }
 
 // checkUsable returns an error if the backend has failed or the log is closed.

@@ -14,7 +14,7 @@ import (
 // Guarded by shard.mu.
 type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
-	folded   storage.Offset // the argument of the latest dropFolded
+	folded   storage.Offset // the offset at which the tail begins, as set by dropFolded
 	entities tailEntities
 	orphans  *orphanTree
 	// readBytes is the uncompressed size of the large batches that were decompressed to read orphans from them. See
@@ -30,11 +30,11 @@ type tailIndex struct {
 	superseded []storage.Offset
 	replicated bool
 
-	weight weight         // of all batches
-	total  *totalWeight   // of all shards
+	weight weight         // the total of this shard's batches
+	total  *totalWeight   // the total of all shards
 	old    storage.Offset // the durable end at the latest call of foldOld
 
-	lastFound int // the index of the latest result of batchOf, where the next record probably is
+	lastFound int // the index in batches of batchOf's latest result; its next call tries it first
 }
 
 // tailBatch describes a batch in the tail. There can be one for each commit, so it is small and has no pointers.
@@ -42,21 +42,22 @@ type tailBatch struct {
 	base storage.Offset
 	// replacedAt is the offset after the latest record that has replaced a record of this batch, or 0.
 	replacedAt storage.Offset
-	// These two fields describe the records that are not in tailIndex.replaced. They are valid if countsLive is set.
+	// liveKeys and live are the keySum and the number of the batch's records that have not been replaced. They are valid only if
+	// countsLive is set.
 	liveKeys keySum
 	live     int32
 
-	names int32 // its steps and orphans; each may have added an entry to the index
+	names int32 // the number of steps and orphans in the batch; each may take memory in the tailIndex
 
 	// The following fields are set when the batch is committed.
 	records  int32
 	size     int32 // uncompressed size in bytes
 	stored   int32 // size in the log in bytes
-	deferred int32 // the part of size that may wait for its fold
+	deferred int32 // the part of size whose copy to the key table may be deferred
 
-	countsLive   bool // it was appended in the current term, outside a transaction
+	countsLive   bool // true if the batch was appended in the current term, outside a transaction
 	isDeferrable bool
-	isSuperseded bool // all of its records
+	isSuperseded bool // all records of the batch have been replaced
 }
 
 func (x *tailIndex) init(index func([]byte) ([]byte, storage.Class), total *totalWeight) {
@@ -94,9 +95,9 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 	}
 }
 
-// committed records the sizes of a batch after the batch was committed. For at most mostDeferred of its bytes, the copy to the
-// key table may be deferred. Before this call, the batch counts against no size limit, because it could not be copied to the key
-// table yet.
+// committed records the sizes of a batch when the batch is written to pebble. Up to mostDeferred of its bytes may then wait
+// longer for their copy to the key table. Before this call, the batch counts against no size limit, because it cannot be copied
+// yet.
 func (x *tailIndex) committed(base storage.Offset, records, size, stored int32, mostDeferred int64) {
 	b := &x.batches[len(x.batches)-1]
 	if b.base != base {
@@ -144,7 +145,7 @@ func (x *tailIndex) search(base storage.Offset) (int, bool) {
 // also forgets which entities have records in the tail, so the whole tail must be copied to the key table before the next Load.
 func (x *tailIndex) dropUncommitted(from storage.Offset) {
 	n, _ := x.search(from)
-	x.batches = x.batches[:n] // the others have no weight yet
+	x.batches = x.batches[:n] // the dropped batches have no weight to subtract
 	for i := range x.batches {
 		b := &x.batches[i]
 		b.countsLive = false

@@ -30,8 +30,9 @@ func (t *tailEntities) add(name []byte, base storage.Offset) {
 	}
 }
 
-// endOf returns the offset up to which a fold must run to copy all records of an entity to the key table, or 0 if none is missing
-// there. A fold takes whole batches, so the result only needs to lie above the base offset of the last batch.
+// endOf returns the offset up to which the log must be copied so that the key table has all records of an entity. It returns 0 if
+// the key table already has them. Batches are copied as a whole, so the result is just one more than the base offset of the
+// entity's last batch.
 func (t *tailEntities) endOf(name string) storage.Offset {
 	if t.latest == nil {
 		t.latest = map[uint64]storage.Offset{}

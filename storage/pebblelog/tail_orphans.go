@@ -115,7 +115,7 @@ func (x *tailIndex) durableOrphans(keys orphanKeys, durable storage.Offset) (fou
 			return nil, true
 		case o.lastOffset < durable:
 			found = append(found, *o)
-		case o.hasEarlier: // the index lacks its offset
+		case o.hasEarlier: // an earlier record of the key may be durable, but its offset is unknown
 			return nil, true
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // change of the membership.
 func (r *Replica) step(m *pb.Message) { _ = r.raft.Step(m) }
 
-// advance carries out raft's output: it sends messages, and queues work for the disk.
+// advance processes raft's output: it sends messages, and queues work for the disk.
 func (r *Replica) advance() { r.advanceWith(true) }
 
 // advanceAfterAck is like advance, but drops the messages with which raft only announces a new commit index. The next
@@ -77,7 +77,7 @@ func (r *Replica) deliver(responses []*pb.Message) {
 
 // receive handles a message from another node. An error is fatal.
 func (r *Replica) receive(m *pb.Message, n *note) error {
-	r.resignWithoutMajority() // the process may have been stopped for a long time
+	r.resignWithoutMajority() // check first, because the process may have been suspended for a long time
 	switch m.GetType() {
 	case pb.MsgApp, pb.MsgHeartbeat:
 		return r.receiveFromLeader(m, n)
@@ -99,11 +99,11 @@ func (r *Replica) receive(m *pb.Message, n *note) error {
 // following holds the information that this node has received from leaders as a follower.
 type following struct {
 	heardAt instant
-	ledAt   instant         // when this node last led; its own term is no pause
-	pause   longestDelay    // between two messages
-	space   diskspace.Level // of the leader and its majority
-	// committed is the leader's commit index. cut is the index up to which the leader knows that the members have the log. Both
-	// come from the latest heartbeat.
+	ledAt   instant         // when this node last led; the time in which it led does not count towards pause
+	pause   longestDelay    // the longest recent gap between two messages from a leader
+	space   diskspace.Level // the disk usage of the leader or of a majority of the voters, whichever is worse
+	// committed is the leader's commit index. cut is an index up to which all members have stored the log. Both come from the
+	// latest heartbeat.
 	committed, cut uint64
 	// stamp is the leader's clock in the heartbeat that this node is answering. The response repeats it.
 	stamp uint64

@@ -13,7 +13,7 @@ import (
 // appendQueue has the writes that need a sync, in order.
 type appendQueue struct {
 	writes []write
-	vote   raftlog.Vote // the latest one, which may not be durable
+	vote   raftlog.Vote // the latest vote, which may not be durable yet
 	// busySince is when the disk began the current writes, or 0.
 	busySince instant
 	syncs     syncTimes
@@ -140,8 +140,8 @@ func (r *Replica) completeWrites(writes []write) error {
 	return nil
 }
 
-// supersedesAck reports whether both lists of messages begin with an acknowledgement, and whether the acknowledgement in later
-// makes the one in earlier redundant.
+// supersedesAck reports whether the first message in later makes the first message in earlier redundant. That is possible only if
+// both are acknowledgements of appended entries.
 func supersedesAck(later, earlier []*pb.Message) bool {
 	return len(later) > 0 && len(earlier) > 0 && isAck(later[0]) && isAck(earlier[0]) && later[0].GetTo() == earlier[0].GetTo() &&
 		later[0].GetTerm() == earlier[0].GetTerm() && later[0].GetIndex() >= earlier[0].GetIndex()

@@ -25,7 +25,8 @@ type Attendance struct {
 	IsRemoved bool `json:"removed,omitempty"`
 }
 
-// HasLeft reports whether a member was removed and has stopped answering, so that it only remains to drop it from the roster.
+// HasLeft reports whether a member was removed and has stopped answering. Such a member only waits to be dropped from the list of
+// members.
 func (a Attendance) HasLeft() bool { return a.IsGone && a.IsRemoved }
 
 // attendanceOf returns the Attendance that the leader should record for a follower.
@@ -55,7 +56,8 @@ func (r *Replica) hasRunningDisk(node int32) bool {
 	return node == r.self.Node
 }
 
-// isAbandoned reports whether the quorum no longer keeps its log for a member.
+// isAbandoned reports whether a member is an observer that has been silent for Options.ObserverTimeout. The quorum no longer
+// keeps log entries for such a member.
 func (r *Replica) isAbandoned(id uint64, f *follower) bool {
 	return !r.members.isVoter(id) && !r.isRecent(max(f.trackedAt, f.heardAt), r.o.ObserverTimeout)
 }

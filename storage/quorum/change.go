@@ -20,8 +20,9 @@ type change struct {
 	// isRequested is true if a request has caused the change. It is false for changes that the leader makes on its own, such as
 	// adding an observer.
 	isRequested bool
-	// barrier is the index of one more entry after the change. Once that entry is committed, a majority has stored a commit index
-	// that covers the change. Without this, the remaining nodes may be unable to elect a leader (etcd issue 12359).
+	// barrier is the index of an empty entry that the leader appends after the change. Once that entry is committed, a majority
+	// has stored a commit index that covers the change. Without the extra entry, the remaining nodes may be unable to elect a
+	// leader (etcd issue 12359).
 	barrier     uint64
 	isCommitted bool
 }
@@ -36,7 +37,8 @@ func (r *Replica) proposeChange(l *leadership, kind pb.ConfChangeType, id uint64
 	return r.proposeRoster(l, r.nextRoster(l), kind, id, m)
 }
 
-// proposeRoster is like proposeChange, with a result of nextRoster that the caller may have edited.
+// proposeRoster is like proposeChange, but the caller supplies the new roster. The caller gets it from nextRoster, and may edit
+// it first.
 func (r *Replica) proposeRoster(l *leadership, next roster, kind pb.ConfChangeType, id uint64, m Member) *change {
 	c := &change{roster: next, voters: slices.Clone(r.members.Voters)}
 	c.roster.Members[id] = m

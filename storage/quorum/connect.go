@@ -23,7 +23,7 @@ const (
 	purposeRegister = "register"
 	purposeProbe    = "probe"
 	purposeService  = "service"
-	purposeInquiry  = "inquiry" // from a machine that is no node yet
+	purposeInquiry  = "inquiry" // from a machine that is not a member of the quorum yet
 )
 
 var (
@@ -71,7 +71,7 @@ type intent struct {
 // peer is another node. It need not be in this node's roster, which may be stale.
 type peer struct {
 	member   Member // from its latest hello
-	isNewer  bool   // the hello came after the latest change of the node in the roster
+	isNewer  bool   // true if that hello is newer than the node's entry in the roster
 	incoming net.Conn
 	sender   *link.Sender
 	cancel   context.CancelFunc // stops the sender
@@ -153,7 +153,7 @@ func withoutPorts(err error) error {
 	return err
 }
 
-// call only exchanges hellos.
+// call connects to an address, exchanges hello frames and closes the connection. It returns the other node's hello.
 func (r *Replica) call(ctx context.Context, address, purpose string) (*hello, error) {
 	c, reply, err := r.connect(ctx, address, intent{Purpose: purpose})
 	if err == nil {
@@ -178,8 +178,8 @@ func (r *Replica) connect(ctx context.Context, address string, in intent) (net.C
 	return c, reply, nil
 }
 
-// greet opens a connection and exchanges hello frames. It calls own for this node's hello only after the connection is open, just
-// before it sends that hello.
+// greet opens a connection and exchanges hello frames. The function own returns this node's hello. greet calls it only after the
+// connection is open, just before it sends the hello.
 func (o *Options) greet(ctx context.Context, address string, own func() *hello) (net.Conn, *hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.RequestTimeout)
 	defer cancel()

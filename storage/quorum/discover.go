@@ -83,7 +83,8 @@ func (r *Replica) serveInquiry(c net.Conn) {
 	_ = link.WriteJSON(c, h) // the other side reports a missing reply
 }
 
-// probe returns the hello of a node with the same cluster id.
+// probe exchanges hello frames with the node at an address, and returns that node's hello. It fails if the node has another
+// cluster id.
 func (o *Options) probe(ctx context.Context, address string, own *hello) (*hello, error) {
 	c, reply, err := o.greet(ctx, address, func() *hello { return own })
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 )
 
 // drain calls Options.Drain before the leadership is handed over to a node. It does nothing if that handover is not possible. It
-// unlocks r.mu during the call, and leaves at least half of the time until the context's deadline for the handover itself.
+// unlocks r.mu during the call. The call may use at most half of the time until the context's deadline, so that time remains for
+// the handover itself.
 func (r *Replica) drain(ctx context.Context, node int32) (resume func()) {
 	if r.o.Drain == nil || r.leading == nil {
 		return func() {}

@@ -15,7 +15,8 @@ const maxPromise = 500 * time.Millisecond
 // transferVote is the value of the field Context in the vote requests that raft sends after a handover of the leadership.
 const transferVote = "CampaignTransfer"
 
-// election has the timeouts of elections. Raft's own timeouts count ticks, which can be late or come in bursts.
+// election holds this node's election deadlines and related state. Raft's own timeouts are not used for elections, because they
+// count ticks, which can be late or come in bursts.
 type election struct {
 	// promisedUntil is the time before which this node votes for no one, not even for itself. campaignAt is when it starts an
 	// election.
@@ -28,7 +29,8 @@ type election struct {
 	// hasWrongClock means that the latest leader has found this node's wall clock to be wrong.
 	hasWrongClock bool
 	streak        streak
-	// hasYielded means that this node was the old leader in one of the recent handovers. The field streak counts these handovers.
+	// hasYielded means that this node has recently handed the leadership to a fitter node. It is cleared when streak, which
+	// counts such handovers, returns to zero.
 	hasYielded bool
 }
 
@@ -115,8 +117,8 @@ func (r *Replica) takeOver() {
 }
 
 // learnChange commits a pending membership change if another node has applied it. Normally raft learns of a commit only from a
-// leader. But nodes that disagree about the voters may never elect a leader. A node that still considers itself an observer does
-// not campaign. If it has the longest log, it also refuses to vote for the others.
+// leader, but nodes that disagree about the voters may never elect one. For example, a new voter that still considers itself an
+// observer does not campaign. If it has the longest log, it also refuses to vote for the others.
 func (r *Replica) learnChange(n *note) {
 	isNews := r.log.committed < r.log.lastChange && r.log.lastChange <= n.applied
 	hasEntry := r.appends.isIdle() && n.appliedTerm != 0 && r.log.termOf(n.applied) == n.appliedTerm
@@ -133,7 +135,7 @@ func (r *Replica) learnChange(n *note) {
 func (r *Replica) receiveVoteRequest(m *pb.Message) {
 	if string(m.Context) != transferVote {
 		hasLeader := r.leading != nil || r.now() < r.election.promisedUntil || r.awaitsSlowLeader(r.election.promisedUntil)
-		if m.GetFrom() == r.raft.BasicStatus().Lead { // it has resigned, so it gets no more patience
+		if m.GetFrom() == r.raft.BasicStatus().Lead { // the leader has resigned, so stop waiting longer for it
 			r.following.pause = longestDelay{}
 		}
 		if hasLeader || !r.mayElect(m.GetIndex()) {
@@ -165,7 +167,7 @@ func (r *Replica) resign(reason string) {
 	for range 2 {
 		r.step(&pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(raft.LocalAppendThread)})
 	}
-	if r.raft.BasicStatus().RaftState == raft.StateLeader { // a sole voter yields only to a higher term
+	if r.raft.BasicStatus().RaftState == raft.StateLeader { // a sole voter passes the check, and steps down only for a higher term
 		r.step(&pb.Message{Type: pb.MsgForgetLeader.Enum(), Term: new(r.term + 1)})
 	}
 	r.advance()

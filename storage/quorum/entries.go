@@ -100,8 +100,8 @@ func (l *entryLog) observe(ready *raft.Ready) {
 }
 
 // truncate drops the applied entries that all members have stored. It drops further applied entries while their total size
-// exceeds Options.RetainBytes. It returns the position of the last dropped entry, or zero. If entries are dropped early, pebble
-// never has to write them to a table.
+// exceeds Options.RetainBytes. It returns the position of the last dropped entry, or zero. Dropping entries early saves work,
+// because pebble then never writes them to a table.
 func (r *Replica) truncate() (through raftlog.Position, err error) {
 	l := &r.log
 	first, _ := l.FirstIndex()

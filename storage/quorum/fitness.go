@@ -28,9 +28,9 @@ type Reach struct {
 	IsStopping bool
 	// Missed lists the running brokers that the node cannot reach. It is nil if they are unknown.
 	Missed []int32
-	// IsFound means that the address which clients get for the node leads to that node. IsLost means that the address leads
-	// elsewhere, or no longer works. IsUnverified means that the node cannot connect to the address. All are false until the node
-	// has tried.
+	// These fields describe the node's advertised address, which clients use. IsFound means that the address leads to this node.
+	// IsLost means that it leads elsewhere, or no longer works. IsUnverified means that the node cannot connect to it. All are
+	// false until the node has tried the address.
 	IsFound, IsLost, IsUnverified bool
 }
 
@@ -51,9 +51,10 @@ type fitness struct {
 	writeTime time.Duration
 }
 
-// defect is a reason to prefer another node.
+// defect is a reason to prefer another node as the leader.
 type defect struct {
-	// index selects the defect's counter in a streak. Nodes send streaks to each other, so the index must never change.
+	// index selects the counter of handovers for this defect in the type streak. Nodes send these counters to each other, so the
+	// index must never change.
 	index  int
 	reason string
 	// patience is how long another node must have been better suited to lead before the leader hands over to it.
@@ -131,7 +132,8 @@ func (r *Replica) fitnessOf(l *leadership, id uint64) fitness {
 	}
 }
 
-// checkFound returns an error if a handover to a node would leave the clients without a coordinator.
+// checkFound returns an error if clients can find this leader but not the given node. A handover to that node would leave them
+// without a coordinator.
 func (r *Replica) checkFound(node int32) error {
 	if own := r.reach[r.self.Node]; r.reach[node].IsLost && own.hasTriedAddress() && !own.IsLost {
 		return fmt.Errorf("%w: clients cannot find node %d: kcoord status says why", ErrInvalid, node)
@@ -146,9 +148,8 @@ func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
 		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
 }
 
-// isFittest reports whether a follower is the best choice for the next leader. Another voter beats it only if that voter is
-// fitter, and also keeps up with the log. If the follower has a wrong clock and the other voter does not, the other voter need
-// not keep up.
+// isFittest reports whether a follower is the best choice for the next leader. The result is false if another voter is fitter and
+// keeps up with the log. If that voter is fitter because the follower's clock is wrong, the voter need not keep up.
 func (r *Replica) isFittest(l *leadership, id uint64) bool {
 	own := r.fitnessOf(l, id)
 	return !slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
@@ -164,7 +165,7 @@ func (r *Replica) keepsUp(f *follower) bool { return r.isRecent(f.caughtUpAt, r.
 
 // advantage tracks how long a follower has been better suited to lead than the leader.
 type advantage struct {
-	defect *defect // of the leader, or nil
+	defect *defect // why the leader is less fit than the follower, or nil
 	// since is when the leader's current defect began. anySince is when the leader last had no defect at all.
 	since, anySince instant
 	comparedAt      instant
@@ -236,7 +237,7 @@ func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defec
 	if err := r.transfer(r.ctx, l, node, d.reason); err != nil {
 		r.warn("could not hand over the leadership", err)
 	}
-	l.yieldsFor, to.advantage.defect = nil, nil // the next attempt needs new patience
+	l.yieldsFor, to.advantage.defect = nil, nil // start the wait for the next attempt from zero
 }
 
 // remeasureDisks writes an empty entry to measure the disks again, if a handover depends on the durations of earlier writes.

@@ -32,7 +32,7 @@ func (e *SecondQuorumError) Error() string {
 
 // founding keeps nodes with empty folders from replacing an existing quorum. See doc.go.
 type founding struct {
-	// hasLog records for each node id whether the node's latest hello showed that it belongs to a quorum that has already begun.
+	// hasLog is keyed by node id. The value is true if that node's latest hello showed a quorum that has already begun.
 	hasLog map[int32]bool
 	// hasSearched means that each bootstrap address has answered or failed since the start.
 	hasSearched bool
@@ -57,7 +57,7 @@ func (h *hello) extent() (voters int, last uint64) {
 	return voters, last
 }
 
-// countRegisteredVoters leaves out first voters that have never joined.
+// countRegisteredVoters returns the number of voters. It leaves out initial voters that have never joined the quorum.
 func (m *membership) countRegisteredVoters() (count int) {
 	for _, id := range m.Voters {
 		if m.Members[id].Versions != (Range{}) {
@@ -67,8 +67,8 @@ func (m *membership) countRegisteredVoters() (count int) {
 	return count
 }
 
-// meet records whether another node has a log, from that node's hello message. It returns an error if that node belongs to a
-// second quorum with the same cluster id, and this node's quorum must give way.
+// meet records from another node's hello whether that node has a log. It returns a SecondQuorumError if this node must stop in
+// favor of a second quorum with the same cluster id (see yieldsTo).
 func (r *Replica) meet(h *hello) error {
 	if h.ClusterID != r.o.ClusterID {
 		return nil
@@ -135,7 +135,7 @@ func (r *Replica) searchLoop() {
 		r.mu.Lock()
 		if !r.founding.hasSearched {
 			r.founding.hasSearched = true
-			if len(r.members.Members) == 1 && r.election.promisedUntil == 0 { // a sole node has waited only for this
+			if len(r.members.Members) == 1 && r.election.promisedUntil == 0 { // a sole node can campaign right after the search
 				r.election.campaignAt = 0
 				r.tick()
 			}

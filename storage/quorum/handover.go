@@ -127,7 +127,7 @@ func (r *Replica) handOver(to uint64, reason string) {
 	if d := r.leading.yieldsFor; d != nil {
 		r.extendStreak(d)
 	}
-	r.raft.Tick() // announces the commit index and the streak
+	r.raft.Tick() // sends a heartbeat with the commit index and the counts of recent handovers
 	r.advance()
 	r.resign(reason)
 	r.send(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), To: new(to), Term: new(term)})

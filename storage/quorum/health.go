@@ -37,7 +37,7 @@ func (h Health) IsFull() bool { return h.space >= diskspace.Full }
 
 // Warnings returns one sentence for each problem.
 func (h Health) Warnings() (all []string) {
-	if h.Stalled && h.space < diskspace.Exhausted { // otherwise a write only waits for space
+	if h.Stalled && h.space < diskspace.Exhausted { // on an exhausted disk, the write just waits for space
 		all = append(all, "its disk is stalled: check the disk")
 	}
 	if h.IsFull() {

@@ -30,14 +30,14 @@ type leadership struct {
 	// majoritySilentAt is when the leader resigns, unless more responses arrive.
 	majoritySilentAt instant
 
-	unfitAt       [maxDefects]instant // when a voter was last fitter, by defect.index
+	unfitAt       [maxDefects]instant // by defect.index: when a voter was last fitter than the leader
 	yieldsFor     *defect             // the reason for the handover that the leader has begun by itself, or nil
 	isHandingOver bool
 	held          [][]byte // proposals that wait during a handover
 
 	change        *change           // the pending change of the membership
-	isProbing     bool              // a request is checking the next voters
-	registrations map[uint64]Member // not proposed yet
+	isProbing     bool              // a request is testing voters before it proposes a change
+	registrations map[uint64]Member // members' descriptions that wait to be proposed, by raft id
 	rosterAt      instant           // when the latest roster was proposed
 }
 
@@ -51,7 +51,7 @@ type follower struct {
 	// it.
 	target   uint64
 	targetAt instant
-	flags    uint64 // from its latest note
+	flags    uint64 // the note.flags of the follower's latest response
 	space    diskspace.Level
 	// isGettingSnapshot is true while the leader sends a snapshot to the follower. The follower needs the entries after
 	// snapshotIndex until it has caught up.
@@ -66,7 +66,7 @@ type follower struct {
 }
 
 func (r *Replica) beginLeadership() {
-	if r.recovery.isActive { // no voter has a better log
+	if r.recovery.isActive { // winning the election proves that no voter has a better log
 		r.setRecovering(false)
 	}
 	r.leading = &leadership{

@@ -31,7 +31,7 @@ func (r *Replica) rollCall(ctx context.Context, l *leadership, ids []uint64) (mi
 	case r.leading != l || l.isHandingOver:
 		return nil, ErrNotLeader
 	case err != nil:
-		return missing, nil // the timeout is the result
+		return missing, nil // a timeout is not an error: the caller reports the missing members
 	}
 	return nil, nil
 }

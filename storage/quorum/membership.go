@@ -30,7 +30,8 @@ type roster struct {
 	Members  map[uint64]Member `json:"members"`
 	// Floors maps each member to a committed index that it once had on disk.
 	Floors map[uint64]uint64 `json:"floors"`
-	// Barred lists the disks that the operator has removed, even after they have left Members. Auto-join never makes them voters.
+	// Barred lists the raft ids of the members that the operator has removed, even after they have left Members. Auto-join never
+	// makes them voters.
 	Barred []uint64 `json:"barred,omitempty"`
 }
 
@@ -39,7 +40,8 @@ type membership struct {
 	roster
 	Voters    []uint64 `json:"voters"`
 	Observers []uint64 `json:"observers"`
-	// Outgoing are the earlier voters during a joint configuration. Demoted become observers when it ends.
+	// These fields are set only during a joint configuration. Outgoing lists the voters from before the change. Demoted lists the
+	// voters that become observers when the joint configuration ends.
 	Outgoing []uint64 `json:"outgoing,omitempty"`
 	Demoted  []uint64 `json:"demoted,omitempty"`
 }

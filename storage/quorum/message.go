@@ -30,7 +30,7 @@ type note struct {
 	space uint64
 	// writeTime is the sender's Replica.writeTime, in nanoseconds.
 	writeTime uint64
-	// streak is only in heartbeats.
+	// streak counts the recent handovers of the leadership. It is set only in heartbeats.
 	streak streak
 }
 

@@ -19,11 +19,10 @@ var ErrLedOnOldCopy = errors.New("this node has led although it lacked some of t
 // recovery is the state of a node that has lost entries which it had acknowledged. See doc.go.
 type recovery struct {
 	isActive bool
-	// until is the last index of a leader's log, as this node learned it after it had lost its entries. It is 0 until the node
-	// has heard from a leader.
+	// until is the index that this node must apply to end its recovery: the last index of the leader's log, from a heartbeat
+	// after the loss. It is 0 until the node has heard from a leader.
 	until uint64
-	// lacksMatch means that the current heartbeat names an entry that this node has acknowledged, but that is missing from its
-	// log.
+	// lacksMatch means that this node's log lacks an entry that the node has acknowledged, according to the current heartbeat.
 	lacksMatch bool
 	// hasLed means that this process has committed entries as a leader.
 	hasLed bool
@@ -33,7 +32,7 @@ type recovery struct {
 
 type grantedVote struct {
 	*pb.Message
-	isRecovering bool // the voter
+	isRecovering bool // the node that granted the vote has lost log entries
 }
 
 // beginRecovery marks the node as having lost log entries. It fails if the node has already committed entries as a leader with
@@ -95,9 +94,9 @@ func (r *Replica) resetProgress() {
 	r.applies.wake.send()
 }
 
-// trustedVotes records a granted vote, and returns the votes that may be counted now. A recovering node has lost log entries, so
-// its vote counts only if all voters agree. That proves that no voter has a newer log than this node. The rule also applies if
-// this node itself is recovering. At least one voter must have an intact log.
+// trustedVotes records a granted vote, and returns the votes that may be counted now. A recovering node has lost log entries. If
+// this node or the sender is recovering, the vote counts only once all voters have voted for this node. That proves that no voter
+// has a newer log than this node. In addition, at least one voter must have an intact log.
 func (r *Replica) trustedVotes(m *pb.Message, n *note) []*pb.Message {
 	c := &r.recovery
 	if c.votes == nil {

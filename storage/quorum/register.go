@@ -11,7 +11,7 @@ import (
 // registerLoop tells the leader about this node in three cases: the node hears no leader, its entry in the list of members is
 // missing or stale, or it wants to become a voter.
 func (r *Replica) registerLoop() {
-	var calling sync.Map // addresses; one that hangs must not delay the others
+	var calling sync.Map // addresses with a call in flight; a hanging call must not delay the others
 	ticks := time.Tick(4 * r.o.heartbeat())
 	for ok := true; ok; ok = wait(r.ctx, ticks) {
 		for _, address := range r.registrationAddresses() {
@@ -91,7 +91,7 @@ func (r *Replica) serveRegistration(h *hello) {
 	old := r.members.Members[oldID]
 	f := l.followers[oldID]
 	isOldSilent := f != nil && !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
-	isBarred := slices.Contains(r.members.Barred, h.ID) // a node of 0.7.0 asks nevertheless
+	isBarred := slices.Contains(r.members.Barred, h.ID) // release 0.7.0 asks to become a voter even after its removal
 	r.maintainMembers(l)
 	r.unlock()
 	if !h.WantsVote || oldID == h.ID || isBarred {

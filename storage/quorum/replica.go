@@ -139,7 +139,7 @@ func (r *Replica) isRecent(at instant, within time.Duration) bool {
 	return at != 0 && r.now()-at <= within
 }
 
-// unlock carries out raft's output and unlocks r.mu.
+// unlock processes raft's output (see advance) and unlocks r.mu.
 func (r *Replica) unlock() {
 	r.advance()
 	r.mu.Unlock()

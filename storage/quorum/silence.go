@@ -23,11 +23,11 @@ type seenDelay struct {
 	at     instant
 }
 
-// longestDelay is the longest of some recent delays.
+// longestDelay tracks the longest delay that was observed recently.
 type longestDelay struct {
 	seenDelay
-	// next replaces the longest delay once that is older than delayMemory. It is the longest delay in the second half of that
-	// period. Without it, one timely message would shorten the timeouts during a lasting overload.
+	// next is the runner-up, which takes over when the longest delay is older than delayMemory. It is the longest delay seen in
+	// the second half of that period. Without next, one timely message would shorten the timeouts during a lasting overload.
 	next seenDelay
 }
 

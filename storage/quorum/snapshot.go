@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// snapshotRetainFactor multiplies Options.RetainBytes for the entries that a member will need after the snapshot that it is
-	// receiving.
+	// snapshotRetainFactor raises the limit Options.RetainBytes while a member catches up from a snapshot. The higher limit
+	// applies only to the entries after that snapshot.
 	snapshotRetainFactor = 8
 	// snapshotTimeout is how long a transfer may make no progress.
 	snapshotTimeout  = 30 * time.Second
@@ -41,7 +41,7 @@ type incomingSnapshot struct {
 	staged     *raftlog.Snapshot
 	metadata   *pb.Snapshot
 	members    membership
-	isAccepted bool // by raft
+	isAccepted bool // raft has accepted the snapshot
 }
 
 // snapshotHeader precedes the stream. The receiver answers with a frame when it has installed the snapshot.

@@ -31,7 +31,7 @@ type Status struct {
 	// Leader is the current leader if HasLeader is true. Otherwise it is the last known one, or has the node id -1.
 	Leader    Member
 	HasLeader bool
-	// Silence is the time since the latest message from another leader.
+	// Silence is the time since this node last received a message from a leader other than itself.
 	Silence time.Duration
 	// Voters and Observers are sorted by node id. A node with a new disk can be in both. Observers that have left are omitted.
 	Voters, Observers []Member
@@ -192,7 +192,7 @@ func (r *Replica) progressOf(id uint64, m Member) Progress {
 	if f == nil || f.heardAt == 0 {
 		return Progress{Member: m, End: -1}
 	}
-	opened := now.Add(-now.Sub(r.opened)) // on the current wall clock
+	opened := now.Add(-now.Sub(r.opened)) // r.opened, corrected for changes of the wall clock since then
 	p := Progress{Member: m, End: int64(f.match) + 1, LastFetch: opened.Add(f.heardAt)}
 	if f.caughtUpAt != 0 {
 		p.LastCaughtUp = opened.Add(f.caughtUpAt)

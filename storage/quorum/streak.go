@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Some defects appear on whichever node leads, because the clients' load causes them. A handover then makes all clients
-// reconnect, and fixes nothing. So the quorum counts its handovers for each defect. When the count reaches the number of voters,
-// handovers for that defect pause.
+// A defect is a reason to prefer another node as the leader, such as a slow disk. Some defects appear on whichever node leads,
+// because the clients' load causes them. A handover then makes all clients reconnect, and fixes nothing. So the quorum counts its
+// handovers for each defect. When the count reaches the number of voters, handovers for that defect pause.
 
 const (
 	// calmTime is how long a leader must be free of a defect before it resets the count of handovers for that defect.
@@ -59,8 +59,8 @@ func (r *Replica) isPaused(l *leadership, d *defect) bool {
 	return further >= 0 && r.busyTime() <= calmTime && r.now()-l.electedAt < firstPause<<min(further, maxDoublings)
 }
 
-// hasUntriedRival reports whether the leader should pass over the follower id as its successor. That is so if this follower has
-// already led and handed over recently, while an equally fit follower has not had its turn.
+// hasUntriedRival reports whether the leader should skip the follower id when it chooses a successor. That is so if this follower
+// has recently led and handed over, and an equally fit follower has not.
 func (r *Replica) hasUntriedRival(l *leadership, id uint64, d *defect) bool {
 	if r.election.streak.count(d) == 0 || l.followers[id].flags&flagHasYielded == 0 {
 		return false

@@ -33,7 +33,7 @@ func (r *Replica) addVoter(ctx context.Context, m Member, ackWhenCommitted, isAu
 		return fmt.Errorf("%w: %v is already part of the set of voters", ErrDuplicateVoter, r.members.Members[id])
 	}
 	id := raftID(m, false)
-	if isAutoJoin && slices.Contains(r.members.Barred, id) { // the removal was pending when the node asked
+	if isAutoJoin && slices.Contains(r.members.Barred, id) { // the node asked to join while its removal was still pending
 		return nil
 	}
 	found, err := r.probe(ctx, l, m)

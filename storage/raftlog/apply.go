@@ -22,7 +22,7 @@ const (
 	kindPurge      = 4 // see purge
 )
 
-// result is the outcome of a command on this node. Its error does not stop the node.
+// result is the outcome of a command (a purge, a checkpoint or a new epoch) on this node. An error in it does not stop the node.
 type result struct {
 	value int64
 	err   error
@@ -111,7 +111,7 @@ func (s *Store) checkpoint(name string) (r result) {
 	switch {
 	case r.err == nil:
 		log.Info().Int64("bytes", r.value).Msg("this node has taken its checkpoint for a downgrade")
-	case !errors.Is(r.err, os.ErrExist): // it exists if the entry is applied again after a crash
+	case !errors.Is(r.err, os.ErrExist): // ErrExist is normal if the entry is applied again after a crash
 		log.Error().Err(r.err).Msg("this node has no checkpoint for the downgrade: use another node's for a restore")
 	}
 	return r

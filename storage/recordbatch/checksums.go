@@ -6,7 +6,8 @@ import (
 	"io"
 )
 
-// checkpointEvery is the distance between the stored checksums of a file. They take 0.2 % of its size.
+// checkpointEvery is the distance in bytes between the prefix checksums that prefixSums keeps in memory. For both algorithms
+// together, they take 0.2 % of the file's size.
 const checkpointEvery = 4 << 10
 
 // Checksums returns a function that checks the checksum of a batch in a file, like HasValidChecksum. The batch must begin at the
@@ -30,14 +31,15 @@ func Checksums(file io.ReaderAt, from int64) (isValid func(position int64, head 
 	}
 }
 
-// prefixSums computes the CRC of any range of a file from those of two prefixes.
+// prefixSums computes the CRC of any range of a file from two other CRCs: of the bytes before the range's start, and of the bytes
+// before its end.
 type prefixSums struct {
 	file        io.ReaderAt
 	from        int64
 	polynomial  uint32
 	table       *crc32.Table
-	powers      [32]uint32 // x to the power of the bits in 1, 2, 4, … bytes
-	checkpoints []uint32   // the sums of the first 0, 1, 2, … blocks
+	powers      [32]uint32 // powers[i] is x^(8·2^i) modulo the polynomial, which shifts a CRC by 2^i bytes
+	checkpoints []uint32   // checkpoints[i] is the CRC of the first i blocks of checkpointEvery bytes
 	buffer      []byte
 }
 

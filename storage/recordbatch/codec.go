@@ -24,7 +24,8 @@ var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 // codecs holds the reusable state of the compression libraries. Each part is created on first use.
 type codecs struct {
 	plain []byte // the result of the last decompression
-	// onPiece may take bytes out of plain during a decompression. It is nil except in expand.
+	// onPiece is called after each piece of output during a decompression, and may remove bytes from plain. It is set only while
+	// expand runs.
 	onPiece func() error
 
 	gzipIn     bytes.Reader
@@ -82,7 +83,7 @@ func (c *codecs) decodeGzip(data []byte, limit int) error {
 	}
 	for len(c.plain) <= limit {
 		c.gzipReader.Multistream(false)
-		// One byte beyond the limit shows that the data is too large.
+		// Try to read one byte beyond the limit, to detect data that is too large.
 		n, err := c.gzipReader.Read(c.reserve(min(32<<10, limit-len(c.plain))+1, max(limit, limit+1)))
 		c.plain = c.plain[:len(c.plain)+n]
 		if err := c.endPiece(); err != nil {

@@ -54,10 +54,10 @@ type setWriter struct {
 	*converter
 	Down
 	out   []byte
-	start int // of the set in out
+	start int // the position in out at which the message set begins
 
-	wrapper message // for the pending messages
-	base    int64   // the offsets of the pending messages are relative to it
+	wrapper message // the message that will wrap the pending messages once they are compressed
+	base    int64   // the offset to which the offsets of the pending messages are relative
 }
 
 func (w *setWriter) full() bool { return len(w.out)-w.start >= max(w.MaxBytes, 1) }

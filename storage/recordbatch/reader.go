@@ -29,12 +29,12 @@ type reader struct {
 	err      error
 
 	// The current batch.
-	pos, end   int // in data
+	pos, end   int // where the batch begins and ends in data
 	magic      int8
 	attributes int16
 	nextOffset int64
-	batch      Batch   // magic 2
-	message    message // magic 0 and 1
+	batch      Batch   // valid for magic 2
+	message    message // valid for magic 0 and 1
 }
 
 func (r *reader) codec() int16 { return r.attributes & CompressionMask }
@@ -126,8 +126,8 @@ func (r *reader) readWrapper(yield func(Record) bool) error {
 // the method check, then call findBase, and then give the same messages to the method read.
 type innerSet struct {
 	wrapper    *message
-	pos        int   // of the next message, in check and then in read
-	last, base int64 // offsets
+	pos        int   // the position of the next message in the current pass
+	last, base int64 // the last message's offset as stored, and the amount to add to each stored offset
 }
 
 // check checks the structure of the whole messages in plain, and returns the bytes after them.
@@ -151,7 +151,7 @@ func (s *innerSet) check(plain []byte) (rest []byte, _ error) {
 	}
 }
 
-// findBase finds the base of the inner offsets.
+// findBase computes the amount that turns the offsets of the inner messages into absolute offsets.
 func (s *innerSet) findBase() error {
 	switch {
 	case s.pos == 0:

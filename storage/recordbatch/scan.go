@@ -14,8 +14,8 @@ type Scanned struct {
 
 	stored  []byte
 	held    []Record
-	isLarge bool   // held is incomplete
-	in      reader // at the batch, if it is large
+	isLarge bool   // the batch is too large for held, so All decodes it again
+	in      reader // positioned at the batch; set only if isLarge is true
 }
 
 // All iterates over the records. Each record is valid only until All yields the next one. Iterations must not be nested.
@@ -42,7 +42,7 @@ type Frame struct {
 	Size            int
 	Checksum        uint32
 	Codec           string // Kafka's name of the compression
-	Timestamp       int64  // the highest one of the records; -1 in magic 0
+	Timestamp       int64  // the highest timestamp of the records; -1 in magic 0
 	IsLogAppendTime bool
 }
 

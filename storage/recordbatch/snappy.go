@@ -44,8 +44,8 @@ func (b *Builder) Compress(dst []byte) []byte {
 	return append(dst, b.Finish()...)
 }
 
-// compress appends a batch with header h and compressed records, if that saves space. It takes only the records from
-// the argument batch, not the header.
+// compress appends a batch with header h and compressed records to dst, if compression saves space. The records come from the
+// argument batch, whose own header is ignored.
 func compress(dst, batch []byte, h Header) (out []byte, saved bool) {
 	plain := batch[HeaderSize:]
 	if len(plain) < compressFrom {
