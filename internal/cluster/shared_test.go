@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,4 +89,45 @@ func TestSharedReadsAreFreshAndFailAlone(t *testing.T) {
 			calls.Wait()
 		})
 	}
+}
+
+// heldBroker reads the offsets for the first OffsetFetch at once, but holds back the response until release is closed.
+type heldBroker struct {
+	*clustertest.Broker
+	mu         sync.Mutex
+	hasFetched atomic.Bool
+	release    chan struct{}
+}
+
+func (b *heldBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	b.mu.Lock()
+	resp, err := b.Broker.Send(ctx, node, req)
+	b.mu.Unlock()
+	if req.Key() == kmsg.OffsetFetch.Int16() && !b.hasFetched.Swap(true) {
+		<-b.release
+	}
+	return resp, err
+}
+
+func TestSharedReadJoinsNoEarlierReadOfItsGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &heldBroker{Broker: clustertest.New(), release: make(chan struct{})}
+		b.Topics["t"] = clustertest.Topic{Partitions: 1}
+		own := cluster.New(b)
+		var calls sync.WaitGroup
+		for offset := range int64(2) {
+			if err := cluster.CommitOffsets(t.Context(), own, "g", []cluster.Offset{{Topic: "t", Offset: offset}}, nil); err != nil {
+				t.Error(err)
+			}
+			calls.Go(func() {
+				got, err := cluster.FetchGroup(t.Context(), cluster.Broker(own.Shared(), clustertest.NodeID), "g", cluster.IgnorePending)
+				if err != nil || len(got) != 1 || got[0].Offset != offset {
+					t.Errorf("the read after the commit of offset %d got %+v, %v", offset, got, err)
+				}
+			})
+			synctest.Wait()
+		}
+		close(b.release)
+		calls.Wait()
+	})
 }
