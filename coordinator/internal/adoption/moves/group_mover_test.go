@@ -392,6 +392,20 @@ func TestGiveBack(t *testing.T) {
 			w.t.Errorf("it has waited for %s", time.Since(began))
 		}
 	})
+	inWorld(t, "checks the group again after it has waited for a late write", func(w *world) {
+		w.must(outsider("g").commit(w.kcoord, 1))
+		w.failWith(failing(kmsg.OffsetCommit, errDown))
+		w.expect(giveBack, "may arrive within")
+		w.failWith(func(kmsg.Request) error {
+			if w.isHeld("g") {
+				w.t.Error("the move has begun although another client has committed at the broker")
+			}
+			return nil
+		})
+		time.AfterFunc(30*time.Second, func() { _ = outsider("g").commit(w.broker, 9) }) // during the wait
+		w.expect(giveBack, "has offset 9 at the broker")
+		w.expectOwner(w.kcoord, 1)
+	})
 	inWorld(t, "does not wait for a member that it removed before a restart", func(w *world) {
 		a := join(w.kcoord, "g", false)
 		joined := make(chan group.Response, 1)
