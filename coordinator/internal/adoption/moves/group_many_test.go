@@ -213,3 +213,23 @@ func TestGiveBackBeginsWithStoppedGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestGroupWithALateWriteDelaysNoGroupInUse(t *testing.T) {
+	inWorld(t, "give back", func(w *world) {
+		ids := w.addIdleGroups(100)
+		w.runAll(take, ids)
+		<-time.After(time.Minute) // the groups now count as stopped
+		late := ids[0]
+		w.failWith(failing(kmsg.OffsetCommit, errDown))
+		if got := run(w.t.Context(), w.kcoord, giveBack, late); !strings.Contains(got, "may arrive within") {
+			w.t.Fatalf("the give-back without a response: %s", got)
+		}
+		w.failWith(nil)
+		w.must(outsider("in-use").commit(w.kcoord, 1))
+		moved := w.runAll(giveBack, append(ids, "in-use"))[coordinator.MoveDone]
+		if i := slices.Index(moved, late); i != len(ids) {
+			w.t.Errorf("the group with the late write has index %d among %d moved groups, want %d", i, len(moved), len(ids))
+		}
+		w.expectAll(ids, w.broker, 0)
+	})
+}
