@@ -85,6 +85,33 @@ func TestNewGroupsDoNotWaitForAWatcherThatKeepsFailing(t *testing.T) {
 	})
 }
 
+// The session that has read the group fails before it stores the group. The next session must read the log again before it
+// answers.
+func TestNewSessionEndsNoWaitForAnEarlierRead(t *testing.T) {
+	panicstest.Expect(t, 1, 0)
+	synctest.Test(t, func(t *testing.T) {
+		b := &buggyBroker{broker: &broker{latency: time.Millisecond}, function: "(*session).followCatalog"}
+		w := newWorld(t.Fatalf, b.broker)
+		w.options.Catalog = func() *group.Catalog { b.enter(); return w.catalog.Load() }
+		w.options.History.Enabled = false // an event would store the group at once
+		b.append("other", storage.Txn{}, offsetRecords("other", map[int32]int64{0: 1}, 0)...)
+		w.check(w.start())
+		defer w.stop()
+		since := time.Now()
+		w.check(w.sync())
+		b.append("g", storage.Txn{}, offsetRecords("g", map[int32]int64{0: 400}, 0)...)
+		w.check(w.sync())
+		synctest.Wait()
+
+		b.isArmed.Store(true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if has, err := w.Watcher().LogHasOffsets(ctx, "g", since); !has || err != nil {
+			t.Errorf("LogHasOffsets returns %t, %v for a group with offsets", has, err)
+		}
+	})
+}
+
 func survivePanic(t *testing.T, function string, endsSession bool) {
 	b := &buggyBroker{broker: &broker{}, function: function}
 	w := newWorld(t.Fatalf, b.broker)
