@@ -72,6 +72,10 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 		}
 	case SetOffsets:
 		ev.By, ev.Detail, isOfGroup = r.By, r.Detail, false
+		if r.IsTake {
+			ev.Kind = history.Taken
+		}
+		ev.Changes = startingFrom(r.Replaced, ev.Changes)
 	case DeleteOffsets:
 		ev.By, isOfGroup = r.By, false
 	case setaside.Remove:
@@ -84,6 +88,16 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	if isOfGroup || len(ev.Changes) > 0 {
 		m.writeEvent(e.id, ev, m.journal.Add, out)
 	}
+}
+
+// startingFrom sets Before in the changes of an import to the broker's offsets.
+func startingFrom(atBroker map[entity.TopicPartition]history.Position, changes []history.Change) []history.Change {
+	for i, c := range changes {
+		if before, has := atBroker[entity.PartitionOf(c.Topic, c.Partition)]; has {
+			changes[i].Before = before
+		}
+	}
+	return changes
 }
 
 func withMember(by history.Actor, id string, generation int32) history.Actor {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
@@ -23,9 +24,14 @@ type SetOffsets struct {
 	Changes  []OffsetChange
 	DryRun   bool // check the changes, but write nothing
 
-	// By and Detail go into the history.
+	// The remaining fields go into the history.
 	By     history.Actor
 	Detail string
+	// IsTake marks an import that is not known to change any of the broker's offsets. The history records it as a move, which
+	// no undo reverses.
+	IsTake bool
+	// Replaced has the broker's offsets if an import changes them. An undo of the import returns to these offsets.
+	Replaced map[entity.TopicPartition]history.Position
 }
 
 // OffsetChange changes the offset of one partition.

@@ -85,10 +85,10 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 	if (inspect.IsAtBroker(err) || s.isUnchecked) && plan.MayImport {
 		err = pl.ImportRefusal
 		if err == nil && !s.isUnchecked {
-			err = pl.checkImport(ctx, s.Group, s.Changes)
+			s.Replaced, err = pl.checkImport(ctx, s.Group, s.Changes)
 		}
 		if err == nil {
-			s.IsImport = true
+			s.IsImport, s.IsTake = true, s.Replaced == nil
 			s.OffsetsSet, err = inspect.AskGroup[group.OffsetsSet](context.WithoutCancel(ctx), pl.Inspector.Coordinator, s.SetOffsets)
 		}
 	}
@@ -212,20 +212,22 @@ func orMinusOne[T int32 | int64](n *T) T {
 // checkImport returns an error unless kcoord may take over a group of the broker by applying these changes. The changes must
 // cover every offset that the broker has, because consumers would skip records in the other partitions. A group whose members
 // reach the broker through kcoord needs `kcoord groups take` instead.
-func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.OffsetChange) error {
+//
+// If the changes differ from the broker's offsets, checkImport returns those offsets.
+func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.OffsetChange) (map[entity.TopicPartition]history.Position, error) {
 	b := pl.Inspector.Brokers()
 	if b == nil {
-		return inspect.AtBrokerError{ID: id}
+		return nil, inspect.AtBrokerError{ID: id}
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
 	defer cancel()
 	g, err := cluster.FindGroup(ctx, b, id)
 	if err != nil {
-		return status.Error(codes.Unavailable, topicinfo.Explain(err).Error())
+		return nil, status.Error(codes.Unavailable, topicinfo.Explain(err).Error())
 	}
 	s, err := pl.Inspector.Node().Inspect(ctx, entity.Name{Kind: entity.Group, ID: id})
 	if err != nil {
-		return inspect.Status(err)
+		return nil, inspect.Status(err)
 	}
 	isSet := map[entity.TopicPartition]bool{}
 	for _, c := range changes {
@@ -235,14 +237,30 @@ func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.O
 	missing := slices.IndexFunc(offsets, func(p cluster.Offset) bool { return p.Offset >= 0 && !isSet[entity.PartitionOf(p.Topic, p.Partition)] })
 	switch take := (audit.Move{}).Command(id); {
 	case g.GroupType == "streams", g.GroupType == "share":
-		return status.Errorf(codes.FailedPrecondition, "group %q is a %s group, which stays with the broker: use Kafka's tools on it", id, g.GroupType)
+		return nil, status.Errorf(codes.FailedPrecondition, "group %q is a %s group, which stays with the broker: use Kafka's tools on it", id, g.GroupType)
 	case s.Move != nil:
-		return status.Errorf(codes.FailedPrecondition, "group %q is being moved: wait until kcoord groups list shows its new owner", id)
+		return nil, status.Errorf(codes.FailedPrecondition, "group %q is being moved: wait until kcoord groups list shows its new owner", id)
 	case slices.ContainsFunc(g.Members, func(m string) bool { return !s.Askers[m].IsZero() }):
-		return status.Errorf(codes.FailedPrecondition, "group %q has members that pass through kcoord to the broker: stop them, or run `%s`", id, take)
+		return nil, status.Errorf(codes.FailedPrecondition, "group %q has members that pass through kcoord to the broker: stop them, or run `%s`", id, take)
 	case missing >= 0:
-		return status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and the plan lacks its offset of %s-%d: first run `%s`",
+		return nil, status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and the plan lacks its offset of %s-%d: first run `%s`",
 			id, offsets[missing].Topic, offsets[missing].Partition, take)
+	}
+	return replacedBy(changes, offsets), nil
+}
+
+// replacedBy returns the broker's offsets by partition, or nil if the changes only copy them.
+func replacedBy(changes []group.OffsetChange, atBroker []cluster.Offset) map[entity.TopicPartition]history.Position {
+	all := map[entity.TopicPartition]history.Position{}
+	for _, o := range atBroker {
+		if o.Offset >= 0 {
+			all[o.TopicPartition()] = history.Position{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
+		}
+	}
+	for _, c := range changes {
+		if before, has := all[entity.PartitionOf(c.Topic, c.Partition)]; !has || before.Offset != c.New {
+			return all
+		}
 	}
 	return nil
 }
