@@ -48,7 +48,8 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	}
 	var passed map[string]call.Part
 	var own []string
-	if c.clientID != upstream.ProbeID { // a probe skips the broker, where a lookup needs a right and could create an internal topic
+	isProbe := c.clientID == upstream.ProbeID && slices.Equal(req.CoordinatorKeys, []string{upstream.ProbeID})
+	if !isProbe { // a probe skips the broker, where a lookup needs a right and could create an internal topic
 		passed = c.passKeys(k, req)
 		own = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
 	}
@@ -66,7 +67,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		found := noCoordinator(key, code, message)
 		hostDenial := c.hostLimits.denialOfKey(req.CoordinatorType, key)
 		switch p, isPassed := passed[key]; {
-		case hostDenial != nil && c.clientID != upstream.ProbeID:
+		case hostDenial != nil && !isProbe:
 			found = noCoordinator(key, hostDenial.Code, hostDenial.Message)
 		case isPassed && p.Err == nil:
 			found = c.helpWithNewAddress(k, *p.Resp.(*foundCoordinator), req.CoordinatorType == groupCoordinator)

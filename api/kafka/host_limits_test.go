@@ -155,6 +155,22 @@ func TestDeniedHostGetsNothing(t *testing.T) {
 	})
 }
 
+func TestProbeIDLiftsNoDenialOfAHost(t *testing.T) {
+	runWithHostACLs(t, []string{"deny User:* 10.0.0.7 all group *"}, func(t *testing.T, s *hostServer) {
+		asProbe := kmsg.NewRequestFormatter(kmsg.FormatterClientID(upstream.ProbeID))
+		for key, wantsDenial := range map[string]bool{"g": true, upstream.ProbeID: false} {
+			c, req := s.clientAt(deniedHost), &kmsg.FindCoordinatorRequest{Version: 1, CoordinatorKey: key}
+			if _, err := c.nc.Write(asProbe.AppendRequest(nil, req, 1)); err != nil {
+				t.Fatal(err)
+			}
+			code := recv[*kmsg.FindCoordinatorResponse](c, 1, req).ErrorCode
+			if isDenied := code == kerr.GroupAuthorizationFailed.Code; isDenied != wantsDenial {
+				t.Errorf("key %q: got the error code %d", key, code)
+			}
+		}
+	})
+}
+
 func TestHostKeepsItsOtherRights(t *testing.T) {
 	runWithHostACLs(t, []string{"deny User:alice 10.0.0.7 all topic secret"}, func(t *testing.T, s *hostServer) {
 		do[kmsg.Response](s.clientAt(otherHost), 13, consumerFetch("", 2, 0))

@@ -54,8 +54,8 @@ func SetNode(resp *kmsg.ApiVersionsResponse, node int32) {
 	resp.UnknownTags.Set(nodeTag, strconv.AppendInt(nil, int64(node), 10))
 }
 
-// ProbeID is the client id with which a kcoord tests its own client port, or that of another kcoord. For this client id,
-// FindCoordinator names kcoord's coordinator for any key, and the connection is not listed as a client.
+// ProbeID is the client id with which a kcoord tests its own client port, or that of another kcoord. Such a connection is not
+// listed as a client. If it also uses ProbeID as the key of a FindCoordinator, the response always names kcoord's coordinator.
 const ProbeID = "kcoord-probe"
 
 // Responder describes the other end of a connection.
