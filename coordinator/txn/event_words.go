@@ -30,7 +30,7 @@ func (ev Event) String() string {
 	case RuleDoubtAbort:
 		return fmt.Sprintf("%s aborted the transaction of producer id %d, which was in doubt", by, ev.Before.ID)
 	case RuleRotated:
-		return fmt.Sprintf("%s used up the epochs of %v and got %v", by, ev.Before, ev.After)
+		return fmt.Sprintf("%s got the new producer %v, because %v has no next epoch", by, ev.After, ev.Before)
 	case RuleRefused:
 		return fmt.Sprintf("%s of %s as %v was refused%s: the producer is %v", ev.Request, by, ev.Before, ev.times(), ev.After)
 	case RuleStale:
