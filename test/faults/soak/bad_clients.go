@@ -33,6 +33,7 @@ type command struct {
 	Groups int    // number of good groups
 	Only   string // regular expression for the faults
 	Seed   uint64
+	For    time.Duration // after this time, the clients stop repeating their faults
 }
 
 // report tells how often each fault has occurred so far. The process sends one after each command.
@@ -154,6 +155,7 @@ func (b *badRun) start(ctx context.Context) (stop func()) {
 
 // repeat repeats a fault. The clients start at different times, so that they do not all act at the same time.
 func (b *badRun) repeat(ctx context.Context, h fault, client int, n *atomic.Int64) {
+	end := time.Now().Add(b.For)
 	for wait := min(h.every*time.Duration(client+1)/time.Duration(h.clients), time.Second); ; wait = h.every {
 		if !pause(ctx, wait) {
 			return
@@ -162,6 +164,9 @@ func (b *badRun) repeat(ctx context.Context, h fault, client int, n *atomic.Int6
 		err := h.act(ctx, b, client) // errors are expected here
 		if refused := (*net.OpError)(nil); errors.As(err, &refused) && refused.Op == "dial" && ctx.Err() == nil {
 			b.tally.refuse(fmt.Errorf("%s: %w", h.name, err))
+		}
+		if time.Now().After(end) {
+			return
 		}
 	}
 }

@@ -142,7 +142,7 @@ const (
 // end stops kcoord while all clients are active, including the bad ones.
 func (r *run) end(ctx context.Context) error {
 	s := r.server
-	begun := r.bad.begin(ctx, command{Addr: string(s.Address), Groups: r.groups, Seed: r.seed, Only: r.only})
+	begun := r.bad.begin(ctx, command{Addr: string(s.Address), Groups: r.groups, Seed: r.seed, Only: r.only, For: drainFor + extraTime})
 	r.goodClients.ending.Store(true)
 	began := time.Now()
 	s.Stop()
@@ -189,6 +189,14 @@ func (f *goodClients) waitCommitted(ctx context.Context) error {
 	})
 }
 
+func (p plan) phaseLength() time.Duration {
+	return p.duration / time.Duration(int(placements)*p.rounds)
+}
+
+// maxLeadTime is how much longer than a phase the bad clients may be active, because they start before it. If this process
+// stalls, they stop by themselves. Otherwise the longer phase would fill kcoord's bounded buffers further, which looks like a leak.
+const maxLeadTime = 3 * time.Second
+
 // phase runs one phase and waits until kcoord has cleaned up.
 func (r *run) phase(ctx context.Context, with placement, only string) (ph phase, err error) {
 	s := r.server
@@ -198,7 +206,7 @@ func (r *run) phase(ctx context.Context, with placement, only string) (ph phase,
 	}
 	if with != calm {
 		at := [placements]*server{atDecoy: r.decoy.server, atServer: s}[with]
-		if err := r.bad.begin(ctx, command{Addr: string(at.Address), Groups: r.groups, Seed: r.seed, Only: only}); err != nil {
+		if err := r.bad.begin(ctx, command{Addr: string(at.Address), Groups: r.groups, Seed: r.seed, Only: only, For: r.phaseLength() + maxLeadTime}); err != nil {
 			return ph, err
 		}
 	}
@@ -235,7 +243,7 @@ func (r *run) measure(ctx context.Context, ph *phase) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-time.After(r.duration / time.Duration(int(placements)*r.rounds)):
+	case <-time.After(r.phaseLength()):
 	}
 	ph.tally, ph.took = stop(), time.Since(began)
 	ph.busy = (machineCPU() - busy) / ph.took.Seconds()
