@@ -27,7 +27,7 @@ var waitingLibraries = []string{
 	"franz-go/classic", "franz-go/consumer", "sarama/classic", "kafkajs/classic", "aiokafka/classic",
 }
 
-// needBrokersToStart exit if they start during an outage, also with Kafka alone. docs/coordinator/clients.md lists them.
+// needBrokersToStart exit if they start during an outage, also with Kafka alone.
 var needBrokersToStart = []string{"sarama/classic", "kafkajs/classic", "aiokafka/classic"}
 
 const (
