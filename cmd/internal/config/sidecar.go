@@ -15,7 +15,7 @@ const (
 func sidecarKeys() []Key {
 	return []Key{
 		boolean(takesPortKey, false, func(c *Config) *bool { return &c.TakesPort },
-			"Each listener has the address that the broker's listener had. kcoord holds the port only while the broker listens at the listener's `upstream`, "+
+			"Lets the sidecar listen at the address that clients already use for the broker. kcoord holds the port only while the broker listens at the listener's `upstream`, "+
 				"which must be a loopback address with another port. It needs `sidecar.broker.user`."),
 		text(brokerUserKey, "a user's name or number, or empty", func(c *Config) *string { return &c.BrokerUser },
 			"The Linux user that the broker runs as. kcoord sends nothing to an `upstream` unless its socket on this machine belongs to that user. Empty: kcoord does not check."),

@@ -126,8 +126,8 @@ func ownKeys() []Key {
 			"How detailed the lag metrics are. `topics` gives a series for each group and topic, `partitions` adds one for each partition, and `off` gives none.", "topics", "partitions", "off"),
 		lagRulesKey(),
 		boolean("lag.seconds.enable", true, func(c *Config) *bool { return &c.HasLagSeconds },
-			"Computes the lag in seconds for the metrics, the commands and the page. With false, they show only the lag in records, "+
-				"and kcoord reads no old records for them."),
+			"Computes the lag in seconds for the metrics, the commands and the page. With false, these show only the lag in records, "+
+				"and kcoord does not read records to learn their age."),
 		duration("shutdown.timeout.ms", 10_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.ShutdownTimeout },
 			"How long kcoord waits for requests in flight after SIGTERM or SIGINT. A second signal ends the process at once."),
 		duration("topics.refresh.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsRefresh },
@@ -169,7 +169,7 @@ func ownKeys() []Key {
 				"producer ends the transaction of another, such as Flink, may have to reconnect once; false avoids this."),
 		choice("features.scope", func(c *Config) *FeaturesScope { return &c.FeaturesScope },
 			"What `kafka-features` shows and changes through kcoord. With `cluster`, the tool works on the Kafka cluster, and kcoord guards downgrades. "+
-				"With `kcoord`, it works only on kcoord's own records. The value `auto` means `cluster`, unless a release without this setting has written the data. `kcoord dev` ignores it.",
+				"With `kcoord`, it works only on kcoord's own records. The value `auto` means `cluster`, unless the data comes from an older release of kcoord that lacked this setting. `kcoord dev` ignores it.",
 			scopeAuto, scopeCluster, scopeKcoord),
 		integer("transaction.version", 2, 1, 2, func(c *Config) *int16 { return &c.Txn.TransactionVersion },
 			"The highest `transaction.version` that kcoord uses. With 2, the producer epoch grows with each transaction, and Produce adds partitions "+

@@ -11,8 +11,8 @@ var (
 	gaugeMembers   = lagGauge{"kafka_consumergroup_members", "consumergroup", "Members of a group."}
 	gaugeOffsetSum = lagGauge{"kafka_consumergroup_current_offset_sum", "consumergroup,topic", "Sum of a group's committed offsets in a topic."}
 	gaugeOffset    = lagGauge{"kafka_consumergroup_current_offset", "consumergroup,topic,partition", "Committed offset. Only with `metrics.group.lag=partitions`."}
-	gaugeState     = lagGauge{"kafka_consumergroup_state", "consumergroup,state", "1 for the state of a group."}
-	gaugeLateAfter = lagGauge{"kcoord_group_late_after_seconds", "consumergroup", "The time that `lag.rules` gives a group. Infinite for the groups of console tools."}
+	gaugeState     = lagGauge{"kafka_consumergroup_state", "consumergroup,state", "1 for the current state of each group."}
+	gaugeLateAfter = lagGauge{"kcoord_group_late_after_seconds", "consumergroup", "The lag in seconds above which a group counts as late, as set by `lag.rules`. Infinite for the groups of console tools."}
 )
 
 // manyGroups is the number of groups above which writeActivity skips groups without members, because their series would more than

@@ -18,13 +18,13 @@ type lagGauge struct{ name, labels, help string }
 
 // The first two metrics have the names and labels of kafka_exporter, so that its dashboards and alerts work.
 var (
-	gaugeLagSum           = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that wait for a group."}
-	gaugeLag              = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that wait for a group. Only with `metrics.group.lag=partitions`."}
-	gaugeGroupSeconds     = lagGauge{"kcoord_group_lag_seconds", "consumergroup", "Age of the oldest record that waits for a group. 0 without lag, and absent if unknown."}
-	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the first record in a partition that waits for a group. Only with `metrics.group.lag=partitions`."}
+	gaugeLagSum           = lagGauge{"kafka_consumergroup_lag_sum", "consumergroup,topic", "Records in a topic that a group has yet to consume."}
+	gaugeLag              = lagGauge{"kafka_consumergroup_lag", "consumergroup,topic,partition", "Records in a partition that a group has yet to consume. Only with `metrics.group.lag=partitions`."}
+	gaugeGroupSeconds     = lagGauge{"kcoord_group_lag_seconds", "consumergroup", "Age of the oldest record that a group has yet to consume. 0 without lag, and absent if unknown."}
+	gaugePartitionSeconds = lagGauge{"kcoord_group_partition_lag_seconds", "consumergroup,topic,partition", "Age of the first record in a partition that a group has yet to consume. Only with `metrics.group.lag=partitions`."}
 	gaugeLost             = lagGauge{"kcoord_group_lost_records", "consumergroup,topic", "Records in a topic that were deleted before a group committed them. Absent if there are none."}
-	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Single deleted offsets that a group had not committed. They are usually transaction markers. Absent if there are none."}
-	gaugeUnassigned       = lagGauge{"kcoord_group_unassigned_records", "consumergroup,topic", "Records that wait in partitions that no member has, although the group has members. Absent if there are none."}
+	gaugeMaybeLost        = lagGauge{"kcoord_group_maybe_lost_records", "consumergroup,topic", "Partitions in which exactly one offset was deleted before a group committed it. Such an offset is usually a transaction marker. Absent if there are none."}
+	gaugeUnassigned       = lagGauge{"kcoord_group_unassigned_records", "consumergroup,topic", "Unread records in partitions that are not assigned to any member, although the group has members. Absent if there are none."}
 	gaugeUnassignedLost   = lagGauge{"kcoord_group_unassigned_lost_records", "consumergroup,topic", "Unread records that were deleted in a topic that no member of the group subscribes to. Absent if there are none."}
 	gaugeUnknown          = lagGauge{"kcoord_group_lag_unknown_partitions", "consumergroup,reason", "Partitions of a group whose lag is unknown, by reason: no_commit, no_ack (share groups), beyond_end, no_end or no_age. Absent if there are none."}
 	gaugeFindings         = lagGauge{"kcoord_group_findings", "consumergroup,kind", "1 for each finding of a group. Absent for a healthy group."}

@@ -12,8 +12,8 @@ import (
 
 // The dashboard of kafka_exporter needs these metrics.
 var (
-	gaugeEnd        = lagGauge{"kafka_topic_partition_current_offset", "topic,partition", "End of a partition, in the topics of groups. Only with `metrics.group.lag=partitions`."}
-	gaugePartitions = lagGauge{"kafka_topic_partitions", "topic", "Number of partitions, in the topics of groups. Only with `metrics.group.lag=partitions`."}
+	gaugeEnd        = lagGauge{"kafka_topic_partition_current_offset", "topic,partition", "End offset of each partition of the topics that groups read. Only with `metrics.group.lag=partitions`."}
+	gaugePartitions = lagGauge{"kafka_topic_partitions", "topic", "Number of partitions of each topic that a group reads. Only with `metrics.group.lag=partitions`."}
 )
 
 // writeTopics writes the end offsets and the partition count of each topic. It does not derive the count from the offset ranges,

@@ -14,7 +14,7 @@ type watchMetrics func() *coordinator.Node
 var (
 	descWatchGroups     = desc("kcoord_watch_groups", "Groups of the broker that kcoord watches. Absent until the first read has ended.")
 	descWatchComplete   = desc("kcoord_watch_complete", "1 if kcoord knows the current offsets of all groups of the broker. 0 during the first read, or after a failure.")
-	descWatchAge        = desc("kcoord_watch_age_seconds", "Time since kcoord last had all changes of the broker's groups. Absent until the first read has ended.")
+	descWatchAge        = desc("kcoord_watch_age_seconds", "Time since kcoord's view of the broker's groups was last up to date. Absent until the first read has ended.")
 	descWatchSampled    = desc("kcoord_watch_sampled", "1 if kcoord polls the broker's groups, because it cannot read __consumer_offsets.")
 	descWatchUnreadable = desc("kcoord_watch_unreadable_records_total", "Records of __consumer_offsets that kcoord has skipped, because it cannot decode them.")
 )

@@ -42,7 +42,7 @@ const (
 )
 
 var descNeedsAttention = desc("kcoord_needs_attention",
-	"The problems of kcoord itself that this node finds, by their kind in `kcoord status`. The kind `unknown` counts the reasons why it cannot tell.", "kind", "severe")
+	"Problems of kcoord itself on this node, by their kind in `kcoord status`. The kind `unknown` counts the causes that keep the node from checking everything.", "kind", "severe")
 
 // attentionMetrics exports this node's status as a metric. It leaves out groups and transactions, which have their own metrics,
 // and other nodes, which are scraped separately.

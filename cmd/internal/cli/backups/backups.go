@@ -24,7 +24,7 @@ import (
 type Command struct {
 	Save    saveCommand    `cmd:"" help:"Save a backup of a running kcoord or quorum."`
 	Verify  verifyCommand  `cmd:"" help:"Check a backup and describe it."`
-	Restore restoreCommand `cmd:"" help:"Make a new data folder from a backup, or prepare a folder that comes from a disk snapshot. If quorum.node.id is set, the folder begins a new quorum."`
+	Restore restoreCommand `cmd:"" help:"Make a new data folder from a backup, or prepare a folder that comes from a disk snapshot. If quorum.node.id is set, the folder belongs to the first node of a new quorum."`
 }
 
 // backupInput are the arguments of the commands that read a backup.

@@ -24,7 +24,7 @@ type Command struct {
 	Describe    describeCommand    `cmd:"" help:"Show the producer, partitions and timeout of transactions, and what they wait for."`
 	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord. Each id moves when its producer restarts, or earlier if that is safe."`
 	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker. Each id moves when its producer restarts, or earlier if that is safe."`
-	Retire      retireCommand      `cmd:"" help:"Declare that transactional ids will not be used again, and fence their producers. Such ids hold up no rollback and no move."`
+	Retire      retireCommand      `cmd:"" help:"Declare that transactional ids will not be used again, and fence their producers. Retired ids no longer block a rollback or a move."`
 	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction, or all that a restore has left in doubt."`
 	Commit      commitCommand      `cmd:"" help:"Commit an open or hanging transaction whose producer has promised the commit, as Flink does in a checkpoint."`
 	InDoubt     inDoubtCommand     `cmd:"" help:"List the open transactions whose decision a restore has lost."`

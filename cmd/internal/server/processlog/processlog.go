@@ -78,7 +78,7 @@ func (l *Log) exit(status int, message string) {
 }
 
 var (
-	panicsDesc  = prometheus.NewDesc("kcoord_recovered_panics_total", "Bugs in kcoord that have ended one connection, admin call or view.", nil, nil)
+	panicsDesc  = prometheus.NewDesc("kcoord_recovered_panics_total", "Panics that kcoord has survived, for example by closing one connection.", nil, nil)
 	droppedDesc = prometheus.NewDesc("kcoord_log_dropped_lines_total", "Log lines that stderr did not accept, by kind: audit or other.", []string{"kind"}, nil)
 )
 
