@@ -33,8 +33,8 @@ func tlsFromEnv() tlsFlags {
 	return tlsFlags{TLS: hasTLS, TLSCA: os.Getenv("KCOORD_TLS_CA"), TLSCert: os.Getenv("KCOORD_TLS_CERT"), TLSKey: os.Getenv("KCOORD_TLS_KEY")}
 }
 
-// ConnectionFlags returns the flags with which another command reaches the same kcoord. It leaves out those that the
-// environment or the defaults supply.
+// ConnectionFlags returns the flags that another command needs to reach the same kcoord. It leaves out a flag if the environment
+// or the default already supplies its value.
 func (a *AdminFlags) ConnectionFlags() string {
 	implied := tlsFromEnv()
 	var words []string

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	itemsPerCall = 100 // Each runs one concurrent call per this many items, so a command with few groups is sequential
+	itemsPerCall = 100 // Each allows one call in flight per this many items, so a command with few groups is sequential
 	maxInFlight  = 64
 	smallPlan    = 8 << 10 // in bytes; a larger plan is sent alone
 )

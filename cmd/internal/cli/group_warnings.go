@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	mostSimilar = 10  // if more warnings than this are similar, they are merged into one line
+	mostSimilar = 10  // similar warnings are merged into one line if there are more than this many
 	mostNamed   = 100 // the maximum number of groups that a merged line names
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// NewCommand returns a new random id for a command that changes several groups, together with the number of these groups. The
-// command sends the result with each of its calls.
+// NewCommand describes one run of a command that changes several groups. The result has a new random id and the number of groups.
+// The command sends it with each of its calls.
 func NewCommand(groups int) *adminpb.Command {
 	return &adminpb.Command{Id: 1 + rand.Int64N(math.MaxInt64), Groups: int32(groups)}
 }

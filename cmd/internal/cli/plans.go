@@ -83,7 +83,7 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	for i, c := range plan.GetChanges() {
 		c.Note = resp.GetNotes()[int32(i)]
 	}
-	if resp.GetIsNew() && plan.Reason == nil { // a restore brings back a group on purpose
+	if resp.GetIsNew() && plan.Reason == nil { // a plan with a reason, such as a restore, recreates its group on purpose, so it needs no warning
 		plan.CreatesGroup = new(true)
 	}
 	warnings := resp.GetWarnings() // the last use of resp, so that its notes can be garbage collected
@@ -194,7 +194,8 @@ func ApplyPlans(ctx context.Context, a *AdminFlags, plans []*adminpb.OffsetsPlan
 	})
 }
 
-// warnAtInterrupt prints a warning if the context ends before stop returns.
+// warnAtInterrupt prints a warning if the context ends before the caller has called stop. If the warning is being printed, stop
+// waits for that to finish.
 func warnAtInterrupt(ctx context.Context, warning string) (stop func()) {
 	printed := make(chan struct{})
 	prevent := context.AfterFunc(ctx, func() {

@@ -76,7 +76,7 @@ func PrintWarnings(warnings []string) {
 	}
 }
 
-// FlagSetting returns the setting of a flag, or nothing if the flag is not set.
+// FlagSetting converts the value of a flag to a list with one setting. It returns nil if the flag is not set.
 func FlagSetting(key string, value *string) []config.Setting {
 	if value == nil {
 		return nil

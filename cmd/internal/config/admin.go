@@ -16,7 +16,7 @@ func LoadAdmin(sources Sources) (Config, error) {
 	var c Config
 	for _, s := range all {
 		k, name := findKey(s.Key)
-		isUnknown := s.err != nil || s.unresolved != "" // skip such admin.* values: they may be passwords that only the server can read
+		isUnknown := s.err != nil || s.unresolved != "" // skip an admin.* value that cannot be resolved: it may be a password that only the server can read
 		if k == nil || name != "admin" && (!strings.HasPrefix(name, "admin.") || isUnknown) {
 			continue
 		}

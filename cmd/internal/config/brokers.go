@@ -22,9 +22,9 @@ type limit struct {
 	// unknown is the value that kcoord uses until a broker has answered. It is empty if the default cannot harm a client
 	// meanwhile.
 	unknown string
-	// whileUnknown is set only for retention times, such as offsets.retention.minutes. For these, kcoord keeps using the value in
-	// the field unknown until all brokers have reported their own value. whileUnknown is a text that tells the user the effect of
-	// this.
+	// whileUnknown tells the user the effect of the value in the field unknown, such as "No offset expires". It is set only for
+	// retention times. For these, kcoord keeps that value until all brokers have reported their own, and not just the first
+	// broker.
 	whileUnknown string
 }
 

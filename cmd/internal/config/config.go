@@ -78,7 +78,7 @@ type Config struct {
 	NumPartitions    int  // partitions of new topics in the embedded broker
 	AutoCreateTopics bool // the embedded broker creates topics when clients use them
 
-	BrokerGroups, BrokerTxns *regexp.Regexp // new names that are left to the broker
+	BrokerGroups, BrokerTxns *regexp.Regexp // match the new groups and transactional ids that are left to the broker
 	WatchesBroker            bool
 	WatchesOnly              bool // see Sources
 	Mirror                   Mirror
@@ -101,7 +101,7 @@ type Config struct {
 	// Warnings describes valid settings that may not have the intended effect.
 	Warnings []string
 
-	// Listeners and Authorize are computed from these values.
+	// These fields are the inputs from which Listeners and Authorize are computed.
 	listeners, advertised []namedAddress
 	protocolOf            map[string]Protocol
 	ssl                   ssl.Settings

@@ -113,7 +113,8 @@ func parseAssignors(list string) (assignors, unknown []string) {
 	return assignors, unknown
 }
 
-// checkConsumerGroups warns about values that cannot work. They are no errors, so that existing settings still start.
+// checkConsumerGroups warns about values that cannot work. They are not errors, so that kcoord still starts with existing
+// settings.
 func (c *Config) checkConsumerGroups() {
 	s := c.setting(assignorsKey)
 	if assignors, unknown := parseAssignors(strings.TrimSpace(s.Value)); unknown != nil {

@@ -12,7 +12,7 @@ import (
 // exception is an entry NAME=POLICY. The policy is in lower case.
 type exception struct{ name, policy string }
 
-// errSpaces refuses "a = allow". The spaces cannot be trimmed, because an id may end with one.
+// errSpaces is the error for an entry such as "a = allow". The spaces cannot be trimmed, because an id may end with a space.
 var errSpaces = errors.New("remove the spaces around =")
 
 var (

@@ -20,7 +20,7 @@ const (
 
 	maxAddresses = 2000
 	maxRules     = 20_000
-	maxRulesSize = 1_000_000 // see topicregex.Size
+	maxRulesSize = 1_000_000 // limits the total size of a list's patterns, as topicregex.Size measures it
 )
 
 var (

@@ -30,7 +30,7 @@ func lagRulesKey() Key {
 	}
 }
 
-// entryError is the fault of one entry of a list.
+// entryError is the error for one invalid entry of a list.
 type entryError struct{ entry, problem string }
 
 func (e entryError) Error() string {

@@ -70,7 +70,7 @@ func parseLegacyGroups(c *Config, s string) error {
 // unescapeGroup reverses membercheck.Escape. An entry that was copied from kcoord's advice thus counts as an exact group id,
 // which wins over patterns.
 func unescapeGroup(name string) (id string, isEscaped bool) {
-	if topicregex.Check(name) != nil { // this check limits the size, because package regexp would compile far larger patterns
+	if topicregex.Check(name) != nil { // check the size first, because package regexp would compile far larger patterns than kcoord allows
 		return "", false
 	}
 	pattern, err := regexp.Compile(name)

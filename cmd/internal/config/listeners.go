@@ -229,7 +229,7 @@ func (l Listener) checkSecurity() error {
 		return fmt.Errorf("config: listener %s has no security protocol: add it to listener.security.protocol.map, for example as %[1]s:SASL_SSL", l.Name)
 	case l.Protocol.HasTLS() && !l.SSL.HasKeystore():
 		return fmt.Errorf("config: listener %s uses TLS but has no key store: set ssl.keystore.location with --config or --set (not --properties), or choose another protocol with listeners", l.Name)
-	case up.Servers == nil: // the command decides whether it needs a broker
+	case up.Servers == nil: // no error here, because each command decides whether it needs a broker
 		return nil
 	case l.Protocol.HasSASL() != up.Protocol.HasSASL():
 		return fmt.Errorf("config: listener %s is %s and its upstream is %s, but both or neither must use SASL, because the broker checks the logins: "+

@@ -24,7 +24,7 @@ type providers struct {
 	file    map[string]string // all values of the properties file, with their placeholders
 	environ []string
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
-	size    int                          // counts towards maxProvidedBytes
+	size    int                          // the bytes of the files read and the values inserted so far; limited by maxProvidedBytes
 
 	opened    []string // the files that placeholders have named
 	variables int      // how many placeholders have named a variable

@@ -92,7 +92,7 @@ func quorumKeys() []Key {
 
 const nodePrincipalsKey = "quorum.node.principals"
 
-// commaBeforePrincipal matches a comma that cannot be a part of a certificate's subject.
+// commaBeforePrincipal matches a comma that separates two principals. Any other comma may be a part of a certificate's subject.
 var commaBeforePrincipal = regexp.MustCompile(`,\s*(User:|URI:)`)
 
 func parseNodePrincipals(c *Config, s string) error {

@@ -110,8 +110,8 @@ type Explanation struct {
 	Unsupported                 bool   // kcoord checks the value but does not use it yet
 	Kafka                       bool   // Kafka has the same key
 	Literal                     bool   // the value is a number, or true or false
-	// Follows is set if kcoord serve may use a broker's value instead of the default, which requires that the key is not set. It
-	// is "higher" if kcoord adopts a broker's higher value, and "lower" if it adopts a lower one.
+	// Follows is "higher" if kcoord serve adopts a broker's value that is higher than the default, and "lower" if it adopts a
+	// lower value. It is empty if the key is set, or never takes a broker's value.
 	Follows string
 }
 

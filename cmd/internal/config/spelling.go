@@ -40,7 +40,7 @@ func (e spelledError) Unwrap() error { return e.cause }
 func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 	protocol, hasProtocol := settings[accountPrefix+protocolKey]
 	isInFile := protocol.clientKey != ""
-	if !hasProtocol { // assume a client file unless kcoord's own file sets the servers: a user without any file will write one for --command-config
+	if !hasProtocol { // assume a client file, unless only kcoord's own file sets the servers. A user without any file will write a client file
 		isInFile = f.name != "" || !settings[accountPrefix+serversKey].isFromFile
 	}
 	spelling := Spelling{}

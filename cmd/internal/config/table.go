@@ -39,8 +39,8 @@ var reloadable = []string{
 }
 
 // limits says, for each of Kafka's limits, which of two values is more generous: see brokers.go. It omits Kafka's other settings,
-// such as intervals, for which no value is more generous. It also omits the connection limits, because a broker sees all clients
-// as one.
+// such as intervals, for which no value is more generous. It also omits the limits on the number of connections, because a broker
+// sees all of kcoord's clients as one client.
 var limits = map[string]limit{
 	"transaction.max.timeout.ms":     higher(highest),
 	"transactional.id.expiration.ms": retention("Transactional ids expire only after 24 days"),

@@ -112,8 +112,8 @@ func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverag
 }
 
 // anyVersion lets the test requests of package access work with Kafka 2.8, which closes the connection after a request that it
-// does not know. If the broker lacks a request's version, anyVersion sends an older OffsetFetch, and returns
-// cluster.ErrUnsupported for other requests.
+// does not know. So anyVersion never sends a version that the broker lacks. It replaces such an OffsetFetch with requests of
+// version 2. For any other such request, it returns cluster.ErrUnsupported.
 type anyVersion struct{ *upstream.Conn }
 
 func (b anyVersion) Ask(req kmsg.Request) (kmsg.Response, error) {

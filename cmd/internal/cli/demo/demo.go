@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// stepLimit is so long that only a step that hangs reaches it.
+// stepLimit is the timeout of a step. It is so long that only a hanging step reaches it.
 const stepLimit = 2 * time.Minute
 
 // Part is a part of the demo.

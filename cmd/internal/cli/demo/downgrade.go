@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	losslessVersion  = "4.1-IV1" // can read all stored records, but a downgrade to it passes incompatible versions
+	losslessVersion  = "4.1-IV1" // can read all stored records, but a downgrade to it crosses incompatible versions
 	olderVersion     = "3.3-IV3" // cannot read records with tagged fields
 	downgradedOffset = 42
 

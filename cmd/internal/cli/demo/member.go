@@ -17,7 +17,7 @@ type member struct {
 // noMember is the empty member identity that tools send, as do producers from before KIP-447.
 var noMember = member{generation: -1}
 
-// join joins the group as its only member, and takes the partition. The id is empty for a new member.
+// join joins the group as its only member, and assigns itself the topic's partition. The argument id is empty for a new member.
 func (c *client) join(ctx context.Context, id string) (member, error) {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
 	join := &kmsg.JoinGroupRequest{

@@ -143,7 +143,7 @@ func (p *quorumPart) transfer(ctx context.Context) error {
 		if err := c.expectOffset(ctx, offsetAfterKill); err != nil {
 			return err
 		}
-		if c.addresses[0] == n.Kafka { // if another node has answered, it has won an election since the transfer
+		if c.addresses[0] == n.Kafka { // retry if another node has answered: that node has won an election since the transfer
 			p.detail("Node %d answers with offset %d, which it got from the other nodes.", n.id, offsetAfterKill)
 			return nil
 		}

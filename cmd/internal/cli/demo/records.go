@@ -31,8 +31,8 @@ type recordsPart struct {
 	unknownType, unknownTag storage.Record
 }
 
-// threeRecords are the records of a group, an offset and a transaction that this part of the demo stores, with their decoded
-// values.
+// threeRecords holds the records that this part of the demo stores, with their decoded values: one each for a group, an offset
+// and a transaction.
 type threeRecords struct {
 	group, offset, txn storedRecord
 

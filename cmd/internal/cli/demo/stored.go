@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// groupShard is the group's shard with the default of offsets.topic.num.partitions.
+// groupShard is the shard of the demo's group, given the default of offsets.topic.num.partitions.
 var groupShard = coordinator.ShardOf(group, 50)
 
 // storedRecord is a record from pebble.

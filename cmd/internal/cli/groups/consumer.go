@@ -75,7 +75,8 @@ func formatSubscription(m *adminpb.ConsumerMember) string {
 	return cmp.Or(strings.Join(topics, ", "), "none")
 }
 
-// revoking returns the members that hold up a rebalance. The one that has done so the longest comes first.
+// revoking returns the members that hold up a rebalance, because they have not yet revoked some partitions. The member that has
+// held it up the longest comes first.
 func revoking(g *adminpb.DescribedGroup) []*adminpb.Member {
 	members := slices.DeleteFunc(slices.Clone(g.GetMembers()), func(m *adminpb.Member) bool { return m.GetConsumer().GetRevocation() == nil })
 	slices.SortStableFunc(members, func(a, b *adminpb.Member) int {

@@ -43,7 +43,7 @@ func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return c.refuseToChoose(a, plan)
 	}
 	stopped := "the application has"
-	if c.Keep && len(plan.GetChanges()) == 0 { // no offset changes, so the group's members need not stop
+	if c.Keep && len(plan.GetChanges()) == 0 { // the plan changes no offset, so the group's members need not stop
 		stopped = "the refused producers have"
 	}
 	if ok, err := c.Confirm(ctx, a, "confirm that "+stopped+" stopped, and cure the group"); !ok {
@@ -102,7 +102,8 @@ func printCure(a *cli.AdminFlags, plan *adminpb.CurePlan) error {
 	return nil
 }
 
-// maxCureRows limits the printed plan: if it has more rows, it leaves out the offsets that do not change.
+// maxCureRows is the size of the largest plan that is printed in full. For a larger plan, the table leaves out the offsets that
+// do not change.
 const maxCureRows = 20
 
 func printCureChanges(a *cli.AdminFlags, all []*adminpb.OffsetChange) error {

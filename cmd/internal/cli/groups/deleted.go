@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// findDeletion returns the event in which a missing group was deleted or has expired. It returns nil if the history has
-// none or cannot be read.
+// findDeletion returns the history event that records the deletion or expiry of a missing group. It returns nil if the history
+// has no such event, or cannot be read.
 func findDeletion(ctx context.Context, api cli.API, g *adminpb.DescribedGroup) *adminpb.GroupEvent {
 	if g.GetErrorCode() != int32(kerr.GroupIDNotFound.Code) || g.GetAtBroker() {
 		return nil

@@ -100,11 +100,11 @@ func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	}
 }
 
-// noticeableAge is the age of the computed lag from which a note below the table shows that age.
+// noticeableAge is a threshold: if the lag was computed at least this long ago, a note below the table shows its age.
 const noticeableAge = 2 * time.Second
 
-// printGroups prints the groups with the highest lag first. A table sorts them by the urgency of their findings first, and then
-// by lag.
+// printGroups prints a list of groups. In JSON and YAML, the groups with the highest lag come first. A table sorts the groups by
+// the urgency of their findings, and then by lag.
 func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty string) error {
 	if a.IsData() {
 		slices.SortFunc(resp.Groups, compareLag)

@@ -174,13 +174,14 @@ func (c *groupChanges) missed(g *adminpb.DescribedGroup) (text string) {
 	return text
 }
 
-// isRebalancing reports whether a group is rebalancing. It also checks the state, because a consumer group continues its
-// rebalance after a restart of kcoord, which no longer knows the cause.
+// isRebalancing reports whether a group is rebalancing. The field Rebalance is not enough, so it checks the state too. After a
+// restart of kcoord, a consumer group continues its rebalance, but kcoord no longer knows what caused that rebalance.
 func isRebalancing(g *adminpb.DescribedGroup) bool {
 	return isRunning(g.GetRebalance()) || g.GetState() == "Assigning" || g.GetState() == "Reconciling"
 }
 
-// stuck returns a paragraph about the members that have held up the rebalance for long. It reports each wait once.
+// stuck returns a paragraph about the members that have held up the rebalance for at least stuckAfter. It returns "" if it has
+// already reported all of them.
 func (c *groupChanges) stuck(now time.Time) string {
 	for _, m := range slices.Backward(revoking(c.latest)) {
 		since := m.GetConsumer().GetRevocation().GetSinceMs()

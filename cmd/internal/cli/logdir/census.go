@@ -10,8 +10,8 @@ import (
 const (
 	defaultPartitions = 50 // Kafka's default for __consumer_offsets and __transaction_state
 	maxPartitions     = 10_000
-	// Census's divisor gets more reliable with each id. After fewNames ids, it equals the number of partitions in 96 % of all
-	// cases, and after manyNames ids in 99.97 %.
+	// Census estimates the number of partitions from a greatest common divisor, which gets more reliable with each id. The
+	// divisor is the right number in 96 % of all cases after fewNames ids, and in 99.97 % after manyNames ids.
 	fewNames, manyNames = 5, 12
 )
 

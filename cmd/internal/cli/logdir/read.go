@@ -20,7 +20,7 @@ const (
 	tornZeros = 16
 )
 
-// Batch is a valid batch with its place.
+// Batch is a valid batch with its file and its position in that file.
 type Batch struct {
 	*recordbatch.Scanned
 	File     string

@@ -49,7 +49,8 @@ func (l *lines) word(name, s string) {
 	}
 }
 
-// bytes appends a key or value that was not decoded: as a text if it is one, and otherwise in base64.
+// bytes appends a key or value that was not decoded. It uses plain text if mayBeText is set and the bytes are valid UTF-8, and
+// base64 otherwise.
 func (l *lines) bytes(name string, b []byte, mayBeText bool) {
 	switch {
 	case b == nil:

@@ -47,7 +47,7 @@ func connectBroker(ctx context.Context, addresses, commandConfig string, kcoord 
 	}
 	b := &brokerClient{account: brokers.Account, kcoord: kcoord}
 	for _, b.address = range brokers.Addresses {
-		if _, err := b.behind(ctx, b.address); usererror.Is(err) { // Connect explains other errors
+		if _, err := b.behind(ctx, b.address); usererror.Is(err) { // ignore other errors here, because Connect reports them below
 			return nil, err
 		}
 	}
@@ -94,7 +94,7 @@ func (b *brokerClient) checked(ctx context.Context, read func() error, groups ..
 	newest, _, err := b.cluster.Topic(ctx, txn.OffsetsTopic)
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil // skip the check: an import fails without the right to describe topics, and a former coordinator refuses an export
+		return nil // skip the check: without the right to describe topics an import fails anyway, and a former coordinator refuses an export
 	case err != nil:
 		return fmt.Errorf("cannot find the coordinators on %s: %s; try again", b.address, check.ShortError(err))
 	}
@@ -151,8 +151,9 @@ func (b *brokerClient) dial(ctx context.Context, to string) (net.Conn, error) {
 	return b.account.Dial(ctx, to)
 }
 
-// behind maps an advertised address to the broker's own address. The broker behind a sidecar advertises kcoord's address, and
-// using it would copy kcoord's offsets to kcoord itself. So behind replaces it with the address that the user has given.
+// behind returns the address to dial for a broker's advertised address. The broker behind a sidecar advertises kcoord's address,
+// and dialing that would copy kcoord's offsets to kcoord itself. So behind replaces kcoord's address with the address that the
+// user has given.
 func (b *brokerClient) behind(ctx context.Context, to string) (string, error) {
 	if b.singleBroker {
 		return b.address, nil

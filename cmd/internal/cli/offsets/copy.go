@@ -112,7 +112,7 @@ func (i *importCommand) checkVisible(b *brokerClient) error {
 	mayBeDenied := false
 	for _, scope := range scopes {
 		switch c, err := check.Cover(b.conn, scope); {
-		case err != nil && b.conn.Serves(kmsg.DescribeTransactions): // ignore the error of an older broker, which lacks the requests that test rights
+		case err != nil && b.conn.Serves(kmsg.DescribeTransactions): // only a newer broker's error counts, because older brokers lack the test requests
 			return fmt.Errorf("cannot tell whether %s would hide some offsets: %s; try again", b.address, check.ShortError(err))
 		case err != nil:
 		case !c.HasDefault:
@@ -213,7 +213,7 @@ func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []gro
 	if err := dropImpossible(copies); err != nil {
 		errs = append(errs, err)
 	}
-	if target != nil && !f.Yes { // --yes needs no check in advance, because a group that fails does not affect the others
+	if target != nil && !f.Yes { // with --yes, the copy itself reports these errors, and a group that fails does not affect the others
 		errs = append(errs, target.check(ctx, a, copies)...)
 	}
 	offsets, groups := countChanges(copies)

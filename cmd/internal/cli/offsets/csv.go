@@ -63,7 +63,7 @@ type csvOffset struct {
 	group     string
 	topic     string
 	partition int32
-	isPadded  bool // the group has spaces around it, and neither an apostrophe nor the command line confirms them
+	isPadded  bool // the group id has spaces around it, and neither a leading apostrophe nor the command line shows that they are intended
 	offset    int64
 }
 
@@ -206,7 +206,7 @@ func findColumns(first csvRow, head []csvRow) (columns, ignored []string, _ erro
 			name = strconv.Itoa(i + 1)
 		}
 		switch column := heading(first.cells[i]); {
-		case column == "remark", column == "" && hasGroup: // ignore an unknown column only if the group has its own, because it may hold the group
+		case column == "remark", column == "" && hasGroup: // without a column "group", an unknown column may hold the group ids, so it is an error
 			columns[i], ignored = "remark", append(ignored, name)
 		case column == "", slices.Contains(columns, column):
 			return nil, nil, fmt.Errorf("line %d: the column %s is unknown or repeated: %s", first.line, name, csvForms)

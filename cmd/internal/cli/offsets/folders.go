@@ -126,7 +126,7 @@ type offsetsReplay struct {
 	partition  int32
 	codec      state.Codec
 	state      *state.Groups
-	applied    storage.Offset // the number of applied records; replaces their log offsets, which damage may have changed
+	applied    storage.Offset // counts the applied records; used instead of their log offsets, which damage may have changed
 	open       map[int64]openTxn
 	unreadable map[offsetKey]error // the offsets whose latest record cannot be decoded
 	key        []byte
@@ -240,8 +240,8 @@ func (p *offsetsReplay) finish(ctx context.Context) error {
 				stored.offsets[entity.PartitionOf(topic, partition)] = committedOffset{o.Offset, o.LeaderEpoch, o.Metadata}
 			}
 		})
-		// Keep the copy of the group with the latest commit. A group can be in two partitions, because adding partitions to
-		// __consumer_offsets can move it, and its old records stay behind.
+		// A group can be in two partitions: adding partitions to __consumer_offsets can move the group, and its old records stay
+		// behind. Keep the copy that has the latest commit.
 		if other, exists := p.groups[g.ID()]; !exists || !other.latest.After(stored.latest) {
 			p.groups[g.ID()] = stored
 		}

@@ -20,7 +20,7 @@ import (
 
 // These limits leave room for a million partitions with long names. docs/reference/limits.md lists the main ones.
 var (
-	planLimit = textfile.Limit{Bytes: 512 << 20, Lines: 10 * maxChanges} // a plan in JSON is one line
+	planLimit = textfile.Limit{Bytes: 512 << 20, Lines: 10 * maxChanges} // limits bytes as well as lines, because a plan in JSON is one line
 	csvLimit  = textfile.Limit{Bytes: 512 << 20}
 	rowLimit  = textfile.Limit{Lines: 2_000_000} // limits the lines of a CSV file, after CR line ends are converted to LF
 )

@@ -143,7 +143,7 @@ func (r *resetCommand) planWithinLog(ctx context.Context, api cli.API, id string
 		afterLog:  {Target: &adminpb.PlanOffsetsRequest_Latest{Latest: true}},
 	} {
 		outside := slices.DeleteFunc(slices.Clone(plan.GetChanges()), func(c *adminpb.OffsetChange) bool { return !strings.HasSuffix(c.GetNote(), note) })
-		for changes := range slices.Chunk(outside, 50_000) { // a second plan of full size would double the memory
+		for changes := range slices.Chunk(outside, 50_000) { // ask in chunks, because a second plan of full size would double the memory
 			req.Group, req.AllowMembers, req.Partitions = id, r.isDryRun(), nil
 			for _, c := range changes {
 				req.Partitions = append(req.Partitions, &adminpb.TopicPartitions{Topic: c.GetTopic(), Partitions: []int32{c.GetPartition()}})

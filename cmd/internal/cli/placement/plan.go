@@ -25,7 +25,7 @@ const (
 // Goal tells where the two topics belong.
 type Goal struct {
 	Brokers []int32
-	Racks   map[int32]string // by broker
+	Racks   map[int32]string // the rack of each broker
 	// NeedsCordon means that every broker in Brokers must be cordoned when the plan is done. Cordoned lists the brokers that are
 	// cordoned now.
 	NeedsCordon bool
@@ -154,8 +154,8 @@ func (g Goal) planCreation(name string) (Topic, error) {
 	return t, nil
 }
 
-// spread returns the replicas of a partition, in as many racks as possible. The brokers take turns as the first one, which
-// Kafka prefers as the leader.
+// spread returns the replicas of a partition, in as many racks as possible. Kafka prefers the first replica as the leader, so
+// spread rotates the first replica among the brokers.
 func (g Goal) spread(partition int32, factor int) []int32 {
 	var inNewRacks, others []int32
 	isUsed := map[string]bool{}

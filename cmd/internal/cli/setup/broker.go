@@ -25,7 +25,7 @@ const (
 // broker holds the settings that a broker has before its listeners move to loopback.
 type broker struct {
 	file *config.PropertiesFile
-	err  error // the first fault of the file; later values may be wrong
+	err  error // the first error found in the file; values read after it may be wrong
 
 	id         int
 	listeners  []endpoint
@@ -33,7 +33,7 @@ type broker struct {
 	protocols  [][2]string // the protocol map in its order; Kafka's default if the key is not set
 	clients    []listener
 	ports      []int             // the ports that the file names, and those that init has chosen
-	copied     map[string]string // the settings to copy into kcoord.yaml, because they use the broker's variables or the move to loopback changes them
+	copied     map[string]string // the settings to copy into kcoord.yaml, because they use the broker's environment or the move to loopback changes them
 }
 
 // endpoint is an entry of listeners or advertised.listeners.
@@ -135,7 +135,7 @@ func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, err
 		if !config.IsReadFromProperties(e.Key) {
 			continue
 		}
-		if text, isFromVariable, err := file.Resolve(e); isFromVariable && err == nil { // kcoord check reports the errors that matter
+		if text, isFromVariable, err := file.Resolve(e); isFromVariable && err == nil { // ignore errors, because kcoord check reports those that matter
 			b.copied[e.Key] = text
 		}
 	}
@@ -219,8 +219,8 @@ func (b *broker) givePort(wanted, step int) int {
 	return wanted
 }
 
-// loopbackPorts is the start of the broker's new ports on loopback. It is below the range that Linux uses for outgoing
-// connections, because one of those could take a port while the broker is stopped.
+// loopbackPorts is the first of the broker's new ports on loopback. It is below the port range that Linux uses for outgoing
+// connections. In that range, an outgoing connection could take a port while the broker is stopped.
 const loopbackPorts = 19000
 
 func (b *broker) readListener(e endpoint, canonicalName string) listener {
@@ -284,7 +284,7 @@ func (b *broker) readTLS(l *listener) {
 		"ssl.keystore.key", "ssl.keystore.password", "ssl.key.password", "ssl.enabled.protocols", "ssl.cipher.suites")
 
 	auth := b.getFor(*l, "ssl.client.auth")
-	if l.protocol == config.SASLSSL { // such a listener ignores the general ssl.client.auth (KIP-684)
+	if l.protocol == config.SASLSSL { // a SASL_SSL listener ignores the general ssl.client.auth (KIP-684)
 		auth = b.get(l.ownKey("ssl.client.auth"))
 	}
 	switch text := strings.ToLower(auth.text); text {

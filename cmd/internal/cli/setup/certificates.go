@@ -198,6 +198,6 @@ func (b *broker) truststoreWith(l listener, issuer *x509.Certificate) ([]byte, e
 	if password == "" {
 		encoder = pkcs12.Passwordless
 	}
-	salts := mathrand.NewChaCha8(sha256.Sum256(issuer.Raw)) // a second run must get the same bytes
+	salts := mathrand.NewChaCha8(sha256.Sum256(issuer.Raw)) // fixed seed, because a second run of init must produce the same file
 	return encoder.WithRand(salts).EncodeTrustStoreEntries(entries, password)
 }

@@ -115,7 +115,7 @@ func (m Machine) environment(u unit) []string {
 	return strings.Split(string(text), "\x00")
 }
 
-// user asks id(1), which also knows the users of a directory service.
+// user returns the user id and the group ids of a user. It runs id(1), which also knows the users of a directory service.
 func (m Machine) user(ctx context.Context, name string) (*syscall.Credential, error) {
 	var ids []uint32
 	for _, flag := range []string{"-u", "-g", "-G"} {

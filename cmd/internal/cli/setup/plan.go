@@ -56,7 +56,7 @@ type Plan struct {
 
 	steps    []step
 	changed  []string // the files that the steps write
-	replaced []file   // the files in changed that already exist, with their present content
+	replaced []file   // the replaced files with their old content, for restoring them if kcoord check fails
 	kept     []string // the files that differ from init's, because a person has edited them
 	err      error    // the error of the first file that could not be read
 }
@@ -82,7 +82,7 @@ func (p *Plan) IsEmpty() bool { return p.steps == nil }
 
 // Apply runs the steps, and stops at the first that fails. The output of kcoord's commands goes to out.
 func (p *Plan) Apply(ctx context.Context, out io.Writer) error {
-	if err := p.record.write(p.paths); err != nil { // first, so that the next run recognizes the files of an interrupted one
+	if err := p.record.write(p.paths); err != nil { // save the record first, so that the next run recognizes the files of an interrupted run
 		return err
 	}
 	for _, s := range p.steps {
@@ -179,8 +179,8 @@ func (p *Plan) planGroups(ctx context.Context) error {
 			if err != nil {
 				return usererror.Errorf("the user kcoord cannot read %s: add it to the group %d, which is not in /etc/group", path, id)
 			}
-			// Add kcoord only to a group that the broker's user is in. That user may be able to edit the broker's settings, and
-			// could otherwise name any file there to get kcoord added to the file's group.
+			// Add kcoord only to a group that the broker's user is in. That user may be able to edit the broker's settings.
+			// Without this check, the user could name any file in those settings, and init would add kcoord to that file's group.
 			if p.brokerUser.Uid != 0 && id != p.brokerUser.Gid && !slices.Contains(p.brokerUser.Groups, id) {
 				return usererror.Errorf("the user kcoord cannot read %s, and the broker is not in the group %s: give the file the broker's group, or add kcoord to that group yourself", path, group.Name)
 			}
@@ -276,7 +276,7 @@ func (p *Plan) password(installed string) (password string, err error) {
 	switch {
 	case where != "":
 		password, err = textfile.Read(where)
-	case installed != "" && p.isFormatted: // before the folder is formatted, the installed password may be one that failed kcoord check
+	case installed != "" && p.isFormatted: // reuse the installed password only if the data folder is formatted: before that, it may have failed kcoord check
 		return installed, nil
 	default:
 		where = "your answer"
@@ -355,7 +355,7 @@ func (p *Plan) planService(context.Context) error {
 	}
 	reload := []string{"systemctl", "daemon-reload"}
 	before := len(p.changed)
-	p.installDropIns(kcoordUnit) // before the start, which reads them
+	p.installDropIns(kcoordUnit) // must come before kcoord's start, because systemd reads the drop-ins then
 	switch isEnabled := p.service["UnitFileState"] == "enabled"; {
 	case p.awaitsMove() && !isEnabled:
 		p.command("Enable kcoord.", nil, "correct that", reload, []string{"systemctl", "enable", kcoordUnit})

@@ -24,7 +24,8 @@ type report struct {
 	Findings  *findings `yaml:"findings"`
 	Attention []problem `yaml:"attention"`
 	Unknown   []gap     `yaml:"unknown"`
-	// NotVerified has no influence on Healthy.
+	// NotVerified lists the checks that kcoord cannot make, such as a connection that it cannot try from where it runs. It has no
+	// influence on Healthy.
 	NotVerified []string `yaml:"not_verified"`
 }
 
@@ -69,8 +70,8 @@ type refusals struct {
 	OldClients *int32 `yaml:"old_clients"` // the number of old clients that this node has refused
 }
 
-// findings counts the groups that have findings, and gives the age of this result. It leaves out accidents in which one command
-// has changed several groups. The field Attention lists only the most urgent findings.
+// findings counts the groups that have findings, and gives the age of that count. The count leaves out accidents in which one
+// command has changed several groups. In contrast, report.Attention lists only the most urgent findings.
 type findings struct {
 	Groups int32 `yaml:"groups"`
 	AgeMs  int64 `yaml:"age_ms"`

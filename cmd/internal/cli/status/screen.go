@@ -82,7 +82,7 @@ func (s screen) fit(line string) []string {
 	return []string{table.Fit(line[:last+1], s.width()), table.Fit(fmt.Sprintf("%-9s%s", "", line[last+1:]), s.width())}
 }
 
-// gapLines says what kcoord cannot tell.
+// gapLines returns the lines about the parts of the status that are unknown or not verified.
 func (s screen) gapLines(r *report) (lines []string) {
 	for _, g := range r.Unknown {
 		lines = append(lines, s.wrap(fmt.Sprintf("Unknown (%s): %s.", strings.Join(g.Parts, ", "), g.Reason))...)

@@ -78,7 +78,7 @@ type waiter struct {
 	connect  func(context.Context, func(context.Context, cli.API) error) error
 	progress io.Writer
 
-	// The latest round has seen these values.
+	// These fields hold the values from the latest round.
 	partitions, voters int
 	committed          int64 // the quorum's high watermark
 	risks              *adminpb.RestartRisks

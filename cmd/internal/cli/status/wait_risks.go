@@ -11,9 +11,9 @@ import (
 
 // verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.
 //
-// If the restart may stop some partitions, verdict returns a refusal, because waiting longer would not give them another replica.
-// The operator can allow the outage of their topics. Partitions with one replica are listed but cause no refusal, because their
-// outage is intended.
+// If the restart may stop some partitions, verdict lists them and returns a refusal, because waiting longer would not give them
+// another replica. Two kinds of partitions cause no refusal: those whose topic matches allowed (--allow-outage), and those with
+// one replica, whose outage is intended.
 func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	var lines, refused []string
 	for _, risk := range []struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// Open returns the account for one listener of the brokers. The function openStores is ssl.Open, or one that also
+// Open returns the account for one listener of the brokers. The argument openStores is ssl.Open, or a variant of it that also
 // reloads the stores.
 func Open(u config.Upstream, openStores func(ssl.Settings) (*ssl.Stores, error)) (a upstream.Account, err error) {
 	a.SpellKeys = u.Spelling.Text
@@ -70,8 +70,8 @@ func guard(u config.Upstream) (g upstream.Guard, err error) {
 	return g, nil
 }
 
-// SharedListener returns the kcoord listener that forwards its clients to the broker listener that kcoord's account also uses. It
-// returns false if only the account uses that broker listener.
+// SharedListener finds the broker listener that kcoord's account uses, and returns the kcoord listener that forwards clients to
+// it. It returns false if only the account uses that broker listener.
 func SharedListener(c config.Config) (config.Listener, bool) {
 	for _, l := range c.Listeners {
 		if slices.Equal(l.Upstream.Servers, c.Account.Servers) {

@@ -56,7 +56,7 @@ func cutTerm(text string) (length time.Duration, rest string, ok bool) {
 		return 0, "", false
 	}
 	number, unit := strings.TrimSpace(m[1]), units[strings.ToLower(m[2])]
-	if number[0] > '9' { // "an hour"
+	if number[0] > '9' { // the number is a word, as in "an hour"
 		number = "1"
 	}
 	// time.ParseDuration is exact for fractions, but lacks some units.

@@ -138,9 +138,9 @@ func mayBeRange(parts map[string]string) bool {
 	switch {
 	case !negativeOffset.MatchString(zone):
 		return rangeEnd.MatchString(zone)
-	case parts["hour"] == "": // "Sep 1-3" is a range. "Sep 1-03:00" is not, and means the same instant as a zone or as a time of day
+	case parts["hour"] == "": // "Sep 1-3" is a range. In "Sep 1-03:00", reading the end as a zone or as a time of day gives the same instant
 		return !strings.Contains(zone, ":")
-	case parts["second"] != "" && parts["day"] != "": // a date with seconds and a negative offset is what programs print
+	case parts["second"] != "" && parts["day"] != "": // not a range: programs print times with a date, seconds and an offset
 		return false
 	}
 	return !westernOffset.MatchString(zone) || isAttached && parts["iso"] == "" && parts["second"] == ""

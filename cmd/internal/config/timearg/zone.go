@@ -26,7 +26,7 @@ var offsetZone = regexp.MustCompile(`(?i)^(?:z|utc|gmt|(?:utc ?|gmt ?)?([+-])(\d
 // zone is a time zone as the user has named it.
 type zone struct {
 	*time.Location
-	abbreviation string // if set, the location must use it at the time
+	abbreviation string // such as CEST; if set, a time is valid only while the location uses this abbreviation
 }
 
 func parseZone(text string, local *time.Location) (zone, error) {

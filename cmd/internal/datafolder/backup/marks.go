@@ -29,7 +29,7 @@ type Marker struct {
 
 	mu      sync.Mutex
 	saves   uint64
-	log     storage.Log // stays open between saves, because a new Open would block until the record of an abandoned save is durable
+	log     storage.Log // stays open between saves, because reopening it would block until the mark of a canceled save is durable
 	end     storage.Offset
 	durable *wait.Durable[storage.Offset]
 }

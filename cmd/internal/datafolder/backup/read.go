@@ -21,7 +21,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// maxField is far above the largest record batch. It limits the memory that a wrong length can claim.
+// maxField limits the length of a field in a backup, so that a corrupt length cannot allocate too much memory. It is far above
+// the size of the largest record batch.
 const maxField = 128 << 20
 
 var (
