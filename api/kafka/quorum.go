@@ -156,8 +156,8 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
-// Txn passes a request to the leader. The leader's session accepts only the requests that a follower needs to forward a client's
-// request to the broker: the check before it, and the report of its outcome.
+// Txn passes a request to the leader. Only two kinds of request are accepted: a check before the follower forwards a client's
+// request to the broker, and a report of how the forwarded request has ended.
 func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {
 	if f.leader == nil {
 		reply(nil, coordinator.ErrNotCoordinator)
@@ -178,8 +178,8 @@ func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 	reply(nil, f.listError())
 }
 
-// listError returns the follower's error for a request to list groups or transactions. It is nil if the client gets the list from
-// the leader, so that the follower can answer with an empty list. Otherwise it is a retriable error.
+// listError returns the follower's error for a request to list groups or transactions. It returns nil if the client asks the
+// leader for that list too, and the follower then answers with an empty list. Otherwise it returns a retriable error.
 func (f follower) listError() error {
 	if f.listsNothing() {
 		return nil

@@ -18,8 +18,8 @@ func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
 	return err == nil && to == call.ToBroker
 }
 
-// staysInGate makes the gate count a forwarded Produce as in flight until the broker has answered it, or its connection has
-// ended.
+// staysInGate makes the port's reroute.Gate count a forwarded Produce as in flight until the broker has answered it, or its
+// connection has ended.
 func (k *slot) staysInGate(gate *reroute.Gate) {
 	gate.Extend()
 	k.c.mu.Lock()

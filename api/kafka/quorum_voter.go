@@ -36,7 +36,7 @@ func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
 		return nil
 	}
 	switch req := a.Key.Request().(type) {
-	case *kmsg.DescribeConfigsRequest: // unless it names a voter, forward it: the settings of topics can be large, so they are streamed
+	case *kmsg.DescribeConfigsRequest: // forward the request unless it names a voter, so that large responses about topics are streamed
 		if !c.peek(a, h, n, req) || !slices.ContainsFunc(req.Resources, describesVoter) {
 			return nil
 		}

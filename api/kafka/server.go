@@ -86,7 +86,7 @@ type Server struct {
 	workarounds *workarounds.Server
 	isGateway   atomic.Bool // set by Serve
 
-	followerWitnesses func() (*cluster.Client, error) // returns the client with which a follower asks the brokers to confirm a coordinator
+	followerWitnesses func() (*cluster.Client, error) // returns a client for all brokers that needs no coordinator.Node; calls openWitnesses once
 	closeWitnesses    func()                          // closes that client; nil until openWitnesses has opened it
 
 	oldClients    clients.Registry
@@ -97,7 +97,7 @@ type Server struct {
 	mu          sync.Mutex
 	listeners   map[net.Listener]struct{}
 	conns       map[*conn]struct{}
-	limited     int // the connections that count against the limits
+	limited     int // the number of connections that count against the limits
 	perIP       map[string]int
 	perListener map[*Listener]int
 	draining    bool

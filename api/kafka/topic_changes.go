@@ -92,7 +92,7 @@ func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
 	return names
 }
 
-// topicsChangedByName is like topicsChanged, but does not delay the requests for other topics.
+// topicsChangedByName is like topicsChanged, but delays only the requests for the named topics.
 func (s *Server) topicsChangedByName(names []string, deleted bool) {
 	if len(names) == 0 {
 		return

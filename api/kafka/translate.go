@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// translate handles a request of n bytes for the broker, in a version that Kafka 4 removed. It is the only request in
-// flight on its connection.
+// translate handles a request of n bytes that is meant for the broker, but has a version that Kafka 4 removed. No other request
+// is in flight on the connection meanwhile.
 func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
@@ -36,7 +36,7 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 	}
 	defer c.withdraw(k) // does nothing if the call has a response
 	if err := c.endError(); err != nil && a.Polls {
-		return err // conn.drain may have run before this call began, and then would not end its wait for records
+		return err // do not start to wait for records: conn.drain may have run already, so nothing would end that wait
 	}
 	defer c.in.Discard(n)
 	old := legacy.Request{

@@ -110,8 +110,7 @@ func (c *conn) noteResponse(k *slot) {
 }
 
 // helpWithNewAddress returns the broker's FindCoordinator result, or a replacement that makes the client forget its coordinator's
-// old address. This is needed only in a quorum of gateways, because only there can the address that clients get for a broker
-// change.
+// old address. This is needed only in a quorum of gateways, where a broker can move to another gateway and so get a new address.
 func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
 	gateway := c.port.listener.Gateway
 	if c.srv.o.Quorum == nil || gateway == nil || f.ErrorCode != 0 {
@@ -124,7 +123,7 @@ func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bo
 	case !c.workarounds.ShouldRefuseLookup(now, l):
 	case isOfGroup:
 		return unavailable(k, f.Key)
-	default: // a producer takes the address from its Metadata; an unknown id makes it refresh that, but an error does not
+	default: // a producer looks up the address in its Metadata, and refreshes that after an unknown node id, but not after an error
 		f.NodeID = workarounds.UnlistedID
 	}
 	return f
@@ -166,9 +165,9 @@ func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	return extra
 }
 
-// checkRefusals returns an error if this follower keeps refusing the client's requests, so that the client should try another
-// node. While there is a leader, the error occurs only at the gateway's own port, because connections to the brokers' ports also
-// carry records.
+// checkRefusals returns an error if this follower keeps refusing the client's requests. The error closes the connection, so that
+// the client tries another node. While there is a leader, this happens only at the gateway's own port, because connections to the
+// brokers' ports also carry records.
 func (c *conn) checkRefusals() error {
 	if !c.IsFollower() {
 		return nil

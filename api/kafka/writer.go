@@ -22,7 +22,7 @@ func (c *conn) handled(k *slot) {
 	if !c.endHandling(k) {
 		return
 	}
-	defer panics.Exit() // a panic in stopWriting ends the process, because the connection could never end
+	defer panics.Exit() // if stopWriting panics, exit the process, because the connection could never end
 	c.guard(func() {
 		buf := outBuffer(k.isLarge())
 		c.writeTo(buf, k)
@@ -69,9 +69,10 @@ func (c *conn) flushed() {
 	}
 }
 
-// expectsResponse reports whether the oldest pending call will still get a response. It is false in two cases, unless that
-// response is ready. First, the connection to the broker is lost, and the call is forwarded or has API.Parks, such as JoinGroup
-// and UpdateFeatures. Second, the server shuts down, and all pending calls still wait for records (API.Polls). REQUIRES mu.
+// expectsResponse reports whether the oldest pending call will still get a response. A response that is ready is always expected.
+// After the connection to the broker is lost, no response is expected for a forwarded call or a call with API.Parks, such as
+// JoinGroup and UpdateFeatures. During a shutdown, none is expected if all pending calls are still waiting for records
+// (API.Polls). REQUIRES mu.
 func (c *conn) expectsResponse() bool {
 	if len(c.calls) == 0 {
 		return false

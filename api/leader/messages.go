@@ -70,11 +70,11 @@ type response struct {
 	Passage txn.Passage
 	// IsAtBroker means that the error is ownership.ErrAtBroker. Failed is then set too, for nodes of older releases.
 	IsAtBroker bool
-	// Refusal and HasNoVerdict answer a request with Features. Only leaders of older releases set Failed in response to such a
-	// request.
+	// Refusal and HasNoVerdict answer a request whose field Features is set. Only leaders of older releases set Failed in
+	// response to such a request.
 	Refusal      string
 	HasNoVerdict bool
-	Conn         uint64    // answers NumberConn
+	Conn         uint64    // the connection's number, in the response to NumberConn
 	Question     *question // if set, the message is a question from the leader and not a response, so ID is unset
 }
 

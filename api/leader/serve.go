@@ -169,7 +169,7 @@ func failure(result any) response {
 }
 
 // endWrite tells the shard that a write of this session is no longer in flight. It does not wait for the shard's reply, which
-// waits for the disk. The follower only needs to know that the shard gets the request before the producer's EndTxn.
+// comes only after a write to disk. The follower only needs to know that the shard gets the request before the producer's EndTxn.
 func (f *follower) endWrite(req txn.EndWrite) {
 	w := writer{req.TransactionalID, req.Producer, req.IsPassed}
 	f.mu.Lock()

@@ -23,7 +23,7 @@ type Session struct {
 	responses pending[response]
 
 	mu      sync.Mutex
-	brokers map[uint64]relay.Asker // by the number of a relayed connection
+	brokers map[uint64]relay.Asker // the connection to the broker for each relayed connection, by its number
 }
 
 // Open starts a session that lasts until ctx ends or the connection breaks. It fails if the other node does not lead.
@@ -92,8 +92,8 @@ func resultOf(resp response, ok bool) (response, error) {
 	return resp, nil
 }
 
-// Txn passes a request to the leader. It accepts only the requests that a follower needs to forward a client's request to the
-// broker: the check before it, and the report of its outcome. It refuses all others.
+// Txn passes a request to the leader. It accepts only two kinds of request: a check before the follower forwards a client's
+// request to the broker, and a report of how the forwarded request has ended.
 func (s *Session) Txn(req txn.Request, reply func(txn.Response, error)) {
 	switch req := req.(type) {
 	case txn.AddImplicit:

@@ -169,8 +169,8 @@ func (a addresses) appendMetadata(version int16, w *wire.Walker, out []byte) []b
 	return out
 }
 
-// RewriteMetadata gives a decoded Metadata response the gateway's addresses, as Relay does for a forwarded one. The client has
-// connected to the address local.
+// RewriteMetadata gives a decoded Metadata response the gateway's addresses, as Relay does for a forwarded one. The argument
+// local is the address that the client has connected to.
 func (g *Gateway) RewriteMetadata(resp *kmsg.MetadataResponse, local net.Addr, extra []ExtraBroker) {
 	host, _, _ := net.SplitHostPort(local.String())
 	var brokers []kmsg.MetadataResponseBroker

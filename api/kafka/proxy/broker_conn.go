@@ -38,7 +38,7 @@ type Responses interface {
 type BrokerConn struct {
 	nc      net.Conn
 	in      wire.Reader
-	gateway *Gateway      // nil: the client may see the brokers' own addresses
+	gateway *Gateway      // if nil, responses keep the brokers' own addresses
 	host    string        // the host that the client has connected to; empty until a gateway needs it
 	relayed chan struct{} // signals that a response has been relayed; buffered, because Arrived may call Relay
 	stop    chan struct{} // closed when the client's connection ends

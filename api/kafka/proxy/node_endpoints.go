@@ -18,7 +18,7 @@ type tagged struct {
 
 // tail is the end of a response, with the brokers' addresses.
 type tail struct {
-	endpoints []byte // the encoded list of ShareFetch and ShareAcknowledge; nil if the addresses are among the tags
+	endpoints []byte // the encoded list of addresses in a ShareFetch or ShareAcknowledge response; nil if the addresses are among the tags
 	tags      []tagged
 }
 
@@ -109,7 +109,7 @@ func padTags(all []tagged, n int) []byte {
 	out := appendTags(nil, all)
 	out[0]++
 	out = append(out, byte(tag))
-	length := 1 // how many bytes encode the length of the value; the last one may be an unnecessary 0
+	length := 1 // how many bytes encode the length of the value; the last byte may be a redundant 0
 	for n-1-length >= 1<<(7*length) {
 		length++
 	}

@@ -12,7 +12,7 @@ import (
 const (
 	maxGathered  = 16 << 10 // shorter bodies are gathered with other responses and written together
 	maxRewritten = 64 << 10 // shorter bodies are rewritten in memory
-	chunkSize    = 32 << 10 // responses above maxRewritten are rewritten in chunks of this size while they are streamed
+	chunkSize    = 32 << 10 // bodies above maxRewritten are streamed, and rewritten in chunks of this size
 )
 
 // Response describes a response that the broker has begun to send.

@@ -86,7 +86,7 @@ func (g Guard) dial(ctx context.Context, addr string) (net.Conn, error) {
 type SharedPort struct {
 	Upstream, Listen string
 	TLS              Handshake // the handshake for connections to Listen
-	Advertised       string    // the address whose host name TLS verification and logins use
+	Advertised       string    // TLS verification and logins use the host name of this address
 }
 
 // Dial connects to an address and starts TLS. It does not log in.

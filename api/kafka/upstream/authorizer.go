@@ -27,7 +27,7 @@ type authorizers struct {
 	// Only Broker.run uses these fields.
 	askedOn  net.Conn
 	live     []int32
-	reported *bool // the latest answer that Options.OnAuthorizer has accepted
+	reported *bool // the latest value for which Options.OnAuthorizer has returned no error
 }
 
 // MayHaveAuthorizer returns true unless the brokers have reported that they have no authorizer. The result stays the same while
@@ -69,7 +69,7 @@ func (b *Broker) reportAuthorizer() {
 // watchAuthorizers asks each broker behind a gateway whether it has an authorizer, because a rolling restart adds the authorizer
 // to one broker at a time. It has its own goroutine, so that a broker that hangs does not delay the refreshes.
 func (b *Broker) watchAuthorizers(ctx context.Context) {
-	has := map[string]bool{} // by address; a broker that does not respond keeps its latest answer
+	has := map[string]bool{} // whether each broker has an authorizer, by address; a broker that does not respond keeps its latest answer
 	var retry <-chan time.Time
 	for {
 		select {

@@ -14,7 +14,8 @@ import (
 // It does not wait.
 func (t *Topics) Catalog() *group.Catalog { return t.catalog.Load() }
 
-// HasIDs reports whether the broker's topics have ids, as far as that is known. Consumer groups need them.
+// HasIDs reports whether the broker's topics have ids, which consumer groups need. It returns true while the broker's versions
+// are unknown.
 func (t *Topics) HasIDs() bool {
 	const firstWithIDs = 10
 	return t.b.Versions() == nil || t.b.supports(kmsg.Metadata, firstWithIDs)

@@ -74,8 +74,8 @@ func (g *Login) Name() string {
 	return newest.Name()
 }
 
-// Authenticate implements sasl.Mechanism for franz-go, which can try only one password. It uses the one with which dialChecked
-// has just logged in.
+// Authenticate implements sasl.Mechanism for franz-go, which can try only one password. It uses the password with which
+// dialChecked has just logged in.
 func (g *Login) Authenticate(ctx context.Context, addr string) (sasl.Session, []byte, error) {
 	g.mu.Lock()
 	c := g.accepted

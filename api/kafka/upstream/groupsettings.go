@@ -44,7 +44,7 @@ func (g groupConfigs) Describe(ctx context.Context, req *kmsg.DescribeConfigsReq
 	}
 	wasOpen := g.l.nc != nil
 	err := ask()
-	if err != nil && wasOpen && !errors.Is(err, os.ErrDeadlineExceeded) { // brokers close idle connections
+	if err != nil && wasOpen && !errors.Is(err, os.ErrDeadlineExceeded) { // retry, because the broker may have closed the connection as idle
 		err = ask()
 	}
 	return resp, err

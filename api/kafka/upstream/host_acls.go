@@ -42,10 +42,10 @@ type hostACLs struct {
 	problem atomic.Pointer[string] // why the latest read has failed, and what to do
 
 	// Only watchHostACLs uses these fields.
-	failures  int   // the number of failed reads in a row that agree in wasHidden
+	failures  int   // the number of failed reads in a row; starts again when wasHidden changes
 	wasHidden bool  // whether the broker refused those reads (hostacl.ErrHidden), as opposed to not answering
 	hadAny    bool  // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
-	reported  *bool // the latest argument that Options.OnHostACLs has accepted
+	reported  *bool // the latest value for which Options.OnHostACLs has returned no error
 }
 
 func (h *hostACLs) init(isWatched bool) {
@@ -71,7 +71,7 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	if set := h.set.Load(); set != nil {
 		return set, nil
 	}
-	if ended := *h.attempt.Load(); h.set.Load() == nil { // check again: if a read has just ended, the next one is not due, so do not wait for it
+	if ended := *h.attempt.Load(); h.set.Load() == nil { // check again, because a read may have just ended, and the next one may be far off
 		wait.Signal(h.wake)
 		if err := b.await(ctx, ended); err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	if set := h.set.Load(); set != nil {
 		return set, nil
 	}
-	if b.lacksAuthorizer() { // the caller may have looked for an authorizer before the first refresh had ruled one out
+	if b.lacksAuthorizer() { // the first refresh may have ruled out an authorizer since the caller checked
 		return noACLs, nil
 	}
 	return nil, errACLsUnknown
@@ -118,7 +118,7 @@ func (b *Broker) watchHostACLs(ctx context.Context) {
 func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 	h := &b.hostACLs
 	if err := l.open(ctx); err != nil {
-		if isLoginError(err) { // the broker is up, and clients have their own logins
+		if isLoginError(err) { // clients can still reach the broker with their own logins, so they need a result
 			b.keepHostACLs(err, "correct its account's login")
 		}
 		return minACLPause
@@ -138,7 +138,7 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		h.failures, h.wasHidden = 0, isHidden
 	}
 	known := h.set.Load()
-	isRefusing := known != nil && known.WhyUnknown() != nil // the ACLs are unknown, so kcoord refuses clients; a single error must not lift that
+	isRefusing := known != nil && known.WhyUnknown() != nil // kcoord refuses clients while the ACLs are unknown; one more error must not make it assume that there are none
 	if h.failures++; ctx.Err() != nil || !isDenied && (!isHidden || isRefusing) && h.failures < maxACLFailures {
 		return minACLPause
 	}

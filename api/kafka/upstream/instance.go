@@ -54,8 +54,9 @@ func SetNode(resp *kmsg.ApiVersionsResponse, node int32) {
 	resp.UnknownTags.Set(nodeTag, strconv.AppendInt(nil, int64(node), 10))
 }
 
-// ProbeID is the client id with which a kcoord tests its own client port, or that of another kcoord. Such a connection is not
-// listed as a client. If it also uses ProbeID as the key of a FindCoordinator, the response always names kcoord's coordinator.
+// ProbeID is the client id with which a kcoord tests its own client port, or that of another kcoord. A connection with this id is
+// not listed as a client. If the connection sends a FindCoordinator whose key is ProbeID too, kcoord answers the request itself,
+// and never passes it to the broker.
 const ProbeID = "kcoord-probe"
 
 // Responder describes the other end of a connection.

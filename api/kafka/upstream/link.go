@@ -34,7 +34,7 @@ type link struct {
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	fallback        *fallback                       // may be nil
-	clientID        *string                         // nil: the default; cluster.ClientID makes a sidecar forward the requests to its broker unchanged
+	clientID        *string                         // nil: the default; with cluster.ClientID, the link also sends this node's key, so that sidecars pass its requests to their brokers
 	cannotConnect   atomic.Bool                     // the latest attempt has failed; any goroutine may read this
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
@@ -171,8 +171,8 @@ func (l *link) topics(ctx context.Context, names []string, ids [][16]byte) (*kms
 // versions again.
 func (l *link) open(ctx context.Context) error {
 	if l.nc != nil {
-		// Brokers close idle connections, so try a new connection if renew fails. The exception is a timeout: a broker that hangs
-		// is not asked again.
+		// Brokers close idle connections, so try a new connection if renew fails. Do not retry after a timeout, because the
+		// broker probably hangs.
 		if err := l.renew(ctx); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}

@@ -26,7 +26,7 @@ type Markers struct {
 
 	routing sync.Mutex // guards routes and routed
 	routes  *link
-	routed  map[string]time.Time // when topics were last requested
+	routed  map[string]time.Time // when Route last requested each topic
 
 	mu    sync.Mutex       // guards all fields below; never held during a request
 	live  []int32          // the brokers in the latest response

@@ -81,7 +81,7 @@ func (b *Broker) noteDispute(began time.Time, ids map[string][16]byte, err error
 // The list of brokers must come from a recent response. Such a list leaves out a broker that is cut off from the cluster, which
 // would show old ids forever.
 func (b *Broker) agreed(ctx context.Context, brokers []kmsg.MetadataResponseBroker, ids map[string][16]byte) (map[string][16]byte, error) {
-	var names []string // all topics
+	var names []string // nil requests all topics
 	if len(ids) <= maxNamed {
 		names = slices.Sorted(maps.Keys(ids))
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // LeadsTo reports whether a connection that this process has opened leads to its own listener at l. A listener on a wildcard
-// address accepts all IP addresses of the machine. LeadsTo recognizes them because they are loopback addresses, or are the same
-// at both ends of the connection.
+// address accepts all IP addresses of the machine. LeadsTo counts an IP address as local if it is a loopback address, or if both
+// ends of the connection have it.
 func LeadsTo(nc net.Conn, l net.Addr) bool {
 	to, is := nc.RemoteAddr().(*net.TCPAddr)
 	from, isFrom := nc.LocalAddr().(*net.TCPAddr)

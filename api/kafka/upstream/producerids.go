@@ -40,7 +40,7 @@ const (
 	freshTime = 50 * time.Millisecond
 	// maxExtraLinks limits the extra connections of a throttled ProducerIDs.
 	maxExtraLinks = 64
-	// extraRetry is the pause in the use of extra connections after all of them have failed to return an id.
+	// extraRetry is how long inParallel opens no extra connections after all of them have failed to return an id.
 	extraRetry = 10 * time.Second
 )
 

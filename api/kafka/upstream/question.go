@@ -24,14 +24,15 @@ type question struct {
 	names    []string
 	ids      [][16]byte
 	wantsAll bool // the question is about all topics
-	// needsAgreement means that the question fails if a second broker's response lacks a requested topic that is in kcoord's
-	// view. It does not fail merely because no second broker answers.
+	// needsAgreement makes the question fail if a second broker does not show a requested topic, although kcoord's view has that
+	// topic. The question does not fail merely because no second broker answers.
 	needsAgreement bool
 	done           chan error
 }
 
 // Ask asks the broker for topics. If it returns nil, the methods Asked and AskedID then return the topics as they were at some
-// time after Ask was called. For more than maxNamed topics, they may be up to maxListAge older. Errors wrap ErrUnavailable.
+// time after Ask was called. The exception is a call with more than maxNamed topics, which is answered from a list that may be up
+// to maxListAge old. Errors wrap ErrUnavailable.
 //
 // Ask waits at most Options.Timeout, even if a broker hangs, because a client's heartbeats wait behind the request that calls
 // Ask.
@@ -109,8 +110,8 @@ func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids []
 	return b.ask(ctx, l, names, ids)
 }
 
-// ask asks the link's broker for topics and updates the view. It returns the topics about which the response says
-// nothing.
+// ask asks the link's broker for topics and updates the view. It returns the topics that the response leaves out or cannot
+// describe, and those that the view still hides after a deletion.
 func (b *Broker) ask(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
 	mayHaveOldIDs := len(ids) > 0 && !b.topics.isCurrent() // needs a refresh, because asking by id never removes a deleted topic from the view
 	if b.topics.stale || mayHaveOldIDs {

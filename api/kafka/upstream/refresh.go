@@ -16,11 +16,11 @@ import (
 // refresh gets all topics and updates the view.
 func (b *Broker) refresh(ctx context.Context, l *link) error {
 	start := b.topics.startRefresh()
-	var names []string // all topics
+	var names []string // nil requests all topics
 	if b.o.WithoutTopics {
 		names = []string{}
 	}
-	l.versionsAt = time.Time{} // clients see the broker's features, so they are refreshed too
+	l.versionsAt = time.Time{} // request ApiVersions again too, because clients see the broker's features
 	resp, err := l.metadata(ctx, names, nil)
 	switch {
 	case err != nil:

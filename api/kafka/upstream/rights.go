@@ -27,7 +27,7 @@ var (
 	GetProducerIDs = Right{"IdempotentWrite", false, "new transactional producers cannot start"}
 )
 
-// WildcardWarning explains why a right that is missing on some topics must not simply be granted on all.
+// WildcardWarning explains why a right that is missing on some topics must not simply be granted on all topics.
 const WildcardWarning = "with allow.everyone.if.no.acl.found=true, an ACL on all topics locks other users out"
 
 // topicDenialAge is how long a denied right on a topic, a group or a transactional id is reported. The report must expire,

@@ -68,7 +68,7 @@ func (s *sender) sendOrRetry(ctx context.Context, l *link, req kmsg.Request) (km
 	wasOpen := l.nc != nil
 	resp, err := s.send(ctx, l, req)
 	if err != nil && wasOpen && l.nc == nil && ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded) && isRead(req) {
-		return s.send(ctx, l, req) // brokers close idle connections
+		return s.send(ctx, l, req) // retry, because the broker may have closed the connection as idle
 	}
 	return resp, err
 }
@@ -91,7 +91,7 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	}
 	version := min(req.MaxVersion(), cluster.MaxVersion(l.versions, kmsg.Key(req.Key())))
 	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {
-		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces its own versions, so also stay within those of this node's broker
+		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces kcoord's versions, which its broker may lack; this node's broker serves as an estimate
 	}
 	if version < 0 {
 		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), cluster.ErrUnsupported)
@@ -155,7 +155,7 @@ func (s *sender) put(l *link, p *pool, req kmsg.Request) {
 	}
 	if l.nc != nil {
 		p.idle = append(p.idle, l)
-	} else { // take uses closed links last, because a broker at its limit accepts no new connection
+	} else { // take uses closed links last, because a broker at its connection limit would refuse to reconnect them
 		p.idle = slices.Insert(p.idle, 0, l)
 	}
 	<-p.busyWith(req)
@@ -169,7 +169,7 @@ func (s *sender) newLink(node int32) *link {
 	}
 	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
 	l.denials = nil           // callers log missing rights themselves
-	if !s.b.o.HasNoClients {  // kcoord watch belongs to no quorum, so it keeps the default id and is an ordinary client of sidecars
+	if !s.b.o.HasNoClients {  // kcoord watch belongs to no quorum, so it keeps the default client id, and sidecars treat it as an ordinary client
 		l.clientID = new(cluster.ClientID)
 	}
 	return l

@@ -25,8 +25,8 @@ func (b *Broker) hasMoved(l *link) bool {
 
 // moveToBetter asks a second broker about topics, because a broker that is cut off from the cluster still answers but never
 // learns about new topics. In gateway mode, if the second broker knows more, moveToBetter switches the link to it and returns
-// true. In all other cases it cannot tell which broker lags, so it adds the topics on which the two disagree to the argument
-// unknown.
+// true. If the two brokers disagree in any other case, either one may lag. moveToBetter then adds the disputed topics to the
+// argument unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
 	resp, err := b.second.topics(ctx, l.addr, names, ids)
 	if err != nil {

@@ -59,7 +59,7 @@ func (t *Topics) noteDeletion(name string) {
 // view is trusted.
 type doubt struct {
 	change uint64    // the number of the latest change
-	until  time.Time // after a deletion, only a refresh that begins at this time or later ends the doubt
+	until  time.Time // set by a deletion: only a refresh that begins at this time or later makes the view trusted again
 }
 
 func (d doubt) after(change uint64, deleted bool) doubt {
@@ -72,8 +72,8 @@ func (d doubt) after(change uint64, deleted bool) doubt {
 
 func (c *changes) doubtsName(name string) bool { return c.latest(name) > 0 }
 
-// doubtsID reports whether a lookup by topic id must distrust the cached entry of a topic. This distrust ends sooner than that of
-// doubtsName, because a name can refer to a newer topic, but an id cannot.
+// doubtsID reports whether a lookup by topic id must distrust the cached entry of a topic. It stops returning true sooner than
+// doubtsName does, because a new topic can take over the name of a deleted one, but not its id.
 func (c *changes) doubtsID(name string) bool { return c.latest(name) > c.refreshed }
 
 func (c *changes) latest(name string) uint64 { return max(c.ofAll.change, c.byName[name].change) }

@@ -64,7 +64,7 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 		return err
 	}
 	err = t.askHedged(ctx, names)
-	if err != nil && !mayEndSoon(err) && ctx.Err() == nil { // a new connection may help
+	if err != nil && !mayEndSoon(err) && ctx.Err() == nil { // retry once, because a new connection may help
 		err = t.askHedged(ctx, names)
 	}
 	if err == nil && t.deletingAmong(names).names != nil {

@@ -46,8 +46,8 @@ func countPartitions(t *kmsg.MetadataResponseTopic) (n int32) {
 }
 
 // update applies a Metadata response to the cached topics. It returns the topics that were recreated, which means that their name
-// has a new id. It adds a topic to the argument unknown if the response has an error for it, or if the topic stays hidden while
-// the deletion of its predecessor is being reported.
+// has a new id. It adds a topic to the argument unknown if the response has an error for it. It does the same for a topic that
+// stays hidden until OnDeleted has succeeded for an older topic of that name.
 func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (replaced map[string][16]byte) {
 	found, absent := parseTopics(resp, unknown)
 	replaced = map[string][16]byte{}

@@ -85,7 +85,8 @@ func (r *Reader) source() io.Reader {
 	return r.Src
 }
 
-// makeRoom moves the bytes to the start of the buffer, or to a larger one if they fill more than half of it.
+// makeRoom moves the unconsumed bytes to the start of the buffer. If they fill more than half of the buffer, it moves them to a
+// larger buffer instead.
 func (r *Reader) makeRoom() error {
 	from, to := r.buf, r.buf
 	if r.end-r.start > len(from)/2 {

@@ -81,7 +81,7 @@ func (b Brokers) Connect(ctx context.Context) (*upstream.Conn, error) {
 	return nil, JoinErrors(errs)
 }
 
-// AreFolders reports whether the sources are the folders of brokers. It returns false if they are lists of addresses, or if
+// AreFolders reports whether the sources are the data folders of brokers. It returns false if they are lists of addresses, or if
 // sources is empty.
 func AreFolders(sources []string) (bool, error) {
 	isAddress := func(source string) bool {

@@ -33,8 +33,8 @@ var (
 	describeTxns   = Scope{"transactional ids", access.TxnDescribe, access.TopicWrite, kmsg.ACLResourceTypeTransactionalId, kmsg.ACLOperationDescribe}
 )
 
-// Coverage shows on which topics, groups or transactional ids a principal has a right. The broker leaves all other resources out
-// of its lists, without an error.
+// Coverage shows on which topics, groups or transactional ids a principal has a right. A missing right is easy to overlook: the
+// broker leaves the resource out of its lists, without an error.
 type Coverage struct {
 	// HasDefault is true if the principal has the right on a resource that has no ACLs of its own. If it is false, the other
 	// fields are empty, and adding an ACL on all resources locks nobody out.
@@ -156,8 +156,9 @@ func (s Scope) looksOpen(b access.Broker) (bool, error) {
 	if allowed, err := access.Allowed(b, s.unneeded, randomName()); err != nil || !allowed {
 		return false, err
 	}
-	// The request creates no token: the broker checks the right for the token's owner, and then refuses this type of renewer. On
-	// a connection without a login, the broker refuses before it checks the right, so the setting cannot be ruled out.
+	// This request creates no token: the broker checks the right to create a token for another user, and then rejects the invalid
+	// type of the renewer. On a connection without a login, the broker rejects the request before it checks the right. In that
+	// case, allow.everyone.if.no.acl.found cannot be ruled out.
 	resp, err := b.Ask(&kmsg.CreateDelegationTokenRequest{
 		Version: 3, OwnerPrincipalType: new("User"), OwnerPrincipalName: new(randomName()), MaxLifetimeMillis: 1,
 		Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "kcoord-check", PrincipalName: "kcoord-check"}},

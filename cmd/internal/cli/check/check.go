@@ -68,7 +68,7 @@ type checker struct {
 	// mayAllowEveryone is false if the broker's settings rule out allow.everyone.if.no.acl.found=true.
 	mayAllowEveryone bool
 
-	fronts []front // the sidecar's listeners, except those whose upstream the check could not log in to
+	fronts []front // the sidecar's listeners; a listener is left out if the login at its upstream has failed
 	layout layout
 }
 

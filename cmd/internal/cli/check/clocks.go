@@ -15,7 +15,7 @@ import (
 const (
 	// maxSkew is the largest difference between clocks that gets no warning.
 	maxSkew = 5 * time.Second
-	// commitPatience is how long the check waits for a group to commit.
+	// commitPatience is how long the check of the clocks waits for any group to commit offsets.
 	commitPatience = 2 * time.Second
 )
 

@@ -28,7 +28,7 @@ func (c *checker) connect(ctx context.Context) bool {
 	}
 	c.account = a
 	if behind, err := netip.ParseAddrPort(c.conn.Addr); err == nil && c.config.TakesPort {
-		c.conn.LocalIP = behind.Addr() // check limits and ACLs for the address that kcoord has once the broker has moved to loopback
+		c.conn.LocalIP = behind.Addr() // after the broker has moved to loopback, it sees kcoord at this address, so check limits and ACLs for it
 	}
 	if err := c.openAdmin(a); err != nil {
 		c.conn.Close()
@@ -72,7 +72,7 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			if u.Shared != nil { // the login may have gone to the broker's old port, so addr could be wrong
+			if u.Shared != nil { // do not name addr, because the login may have gone to the broker's old port
 				addr = "this machine's broker"
 				note += " Check that the account exists there, and that kcoord has its password."
 			}

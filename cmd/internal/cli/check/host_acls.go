@@ -37,7 +37,7 @@ func (c *checker) hostACLs(context.Context) {
 		level           Level
 	}
 	own := c.conn.LocalIP
-	if c.config.TakesPort { // the broker will see kcoord at the upstream's address, even if it has not moved there yet
+	if c.config.TakesPort { // after its move to the upstream address, the broker will see kcoord at that IP address
 		own = netip.MustParseAddrPort(c.config.Listeners[0].Upstream.Servers[0]).Addr() // config has validated it
 	}
 	var findings []finding

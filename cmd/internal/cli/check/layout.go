@@ -62,7 +62,7 @@ func (c *checker) sidecars(ctx context.Context) {
 	}
 	if without := s.brokers.where(isDataBroker).where(hasInternalReplica); without != nil && c.verifiesForBrokers(s.own) {
 		level := Fail
-		if leavesNewNames(c.config) { // each broker may be about to get a sidecar
+		if leavesNewNames(c.config) { // the broker still owns new groups, so a roll-out to all brokers may be under way
 			level = Warn
 		}
 		c.add(level, "These brokers have replicas of %s, but advertise no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, and name those in their advertised.listeners. "+
@@ -92,8 +92,9 @@ func (c *checker) servesBrokers(own *broker) bool {
 }
 
 // hasCoordinatorBrokers reports whether the cluster has a few dedicated coordinator brokers, or is being set up that way. No
-// setting says so, so the function looks for signs. Strong signs are the placement of partitions and a cordon. Weak signs are a
-// sidecar on the inter-broker listener, and the verification of transactions being on.
+// setting says so, so the function looks for signs. The strong signs are where the partitions are placed, and that this sidecar's
+// broker is cordoned. The weak signs are that the sidecar serves the inter-broker listener, and that the broker verifies
+// transactions.
 //
 // It requires two signs, because a cluster in which all brokers are getting a sidecar can show any single one. At least one sign
 // must be strong, because a broker with Kafka's defaults shows both weak signs. In a cluster without partitions, the two weak

@@ -92,8 +92,8 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 	}
 }
 
-// nodeID checks that a sidecar can tell which broker it belongs to. A sidecar may be unable to tell if kcoord's account connects
-// to a listener that no client uses.
+// nodeID checks that a sidecar can tell which broker it belongs to. That can fail when kcoord's account connects to a listener
+// that no client uses.
 func (c *checker) nodeID(context.Context) {
 	brokers := c.conn.Metadata.Brokers
 	if _, isShared := account.SharedListener(c.config); isShared || !c.config.GatewayListen.Empty() || c.config.NodeID >= 0 || len(brokers) == 1 {

@@ -61,12 +61,12 @@ func couldListen(address string) error {
 // addresses do not show that.
 func (c *checker) movedBrokers(ctx context.Context, s *survey) {
 	unmoved := s.brokers.where(func(b *broker) bool { return b.isOwn && c.hasUnmovedListener || isDataBroker(b) })
-	isInUse := func(b *broker) bool { // the own broker does not count on a new machine, because kcoord init must succeed before it moves
+	isInUse := func(b *broker) bool { // ignore this sidecar's broker until kcoord has run here: kcoord init must succeed before that broker moves
 		return (hasInternalReplica(b) || hasUserPartitions(b)) && (!b.isOwn || datafolder.IsUsed(c.config.Data))
 	}
 	if unmoved != nil {
 		level := Warn
-		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // kcoord already takes new names, so the roll-out should be complete
+		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // kcoord already owns new groups or transactional ids, so the roll-out should be complete
 			level = Fail
 		}
 		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. Run kcoord init on their machines if they have no sidecar yet. Then move these brokers to loopback, one at a time.", unmoved)

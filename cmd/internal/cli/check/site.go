@@ -87,8 +87,8 @@ func (site *Site) UseAccount(conn *upstream.Conn, a upstream.Account) error {
 	return nil
 }
 
-// CoordinatorBrokers returns the placement goal that puts the two internal topics on the coordinator brokers. It fails unless
-// their sidecars are ready.
+// CoordinatorBrokers returns the placement goal that puts __consumer_offsets and __transaction_state on the coordinator brokers.
+// It fails unless the sidecars of these brokers are ready.
 func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error) {
 	c, s := site.c, site.s
 	if s.brokers.except(hasSidecar) == nil || !s.brokers.any(isDataBroker) && !c.hasCoordinatorBrokers(s) {
@@ -103,7 +103,8 @@ func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error
 	return g, nil
 }
 
-// DataBrokers returns the placement goal that puts the two internal topics on the data brokers that are not cordoned.
+// DataBrokers returns the placement goal that puts __consumer_offsets and __transaction_state on the data brokers that are not
+// cordoned.
 func (site *Site) DataBrokers() (placement.Goal, error) {
 	others := site.s.brokers.except(hasSidecar)
 	targets, absent := others.where(isDataBroker).except(isCordoned), others.except(isDataBroker).where(hasUserPartitions)

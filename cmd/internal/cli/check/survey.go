@@ -84,7 +84,7 @@ type brokers []*broker
 
 func (all brokers) any(holds func(*broker) bool) bool { return slices.ContainsFunc(all, holds) }
 
-// where returns the brokers for which holds is true, or nil if there are none.
+// where returns the brokers that satisfy a condition, or nil if there are none.
 func (all brokers) where(holds func(*broker) bool) (found brokers) {
 	for _, b := range all {
 		if holds(b) {

@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// metadataOfKafka28 is the lowest version of Metadata that requires Kafka 2.8. It identifies an old broker even through a
-// sidecar, because a sidecar never announces a higher version than its broker does.
+// metadataOfKafka28 is the first version of Metadata that Kafka 2.8 added. A broker without this version is older than 2.8. The
+// test also works through a sidecar, because a sidecar never announces a higher version than its broker does.
 const metadataOfKafka28 = 10
 
 // versions checks that the broker supports the requests that kcoord sends. It reports whether the other checks can run.
@@ -34,7 +34,7 @@ func (c *checker) otherVersions(ctx context.Context) {
 	if len(c.conn.Metadata.Brokers) == 1 {
 		return
 	}
-	all, _ := c.admin.ApiVersions(ctx) // the check named differences reports the brokers that do not respond
+	all, _ := c.admin.ApiVersions(ctx) // checker.differences reports the brokers that do not respond
 	var old []int32
 	for _, b := range all.Sorted() {
 		if b.Err == nil && cluster.MaxVersion(b.Raw(), kmsg.Metadata) < metadataOfKafka28 {
