@@ -91,7 +91,8 @@ func (n *Node) StreamsTopics(group string) (map[string]history.StreamsTopic, err
 // DeletedGroups visits the groups that were deleted or have expired, and do not exist now. The events have no Changes.
 func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e history.Event)) error {
 	return n.history.Deleted(ctx, func(id string, e history.Event) {
-		// The broker can still have a copy of a group that was deleted here.
+		// The broker can still have a copy of a group that was deleted in kcoord. Such a copy does not count as an existing
+		// group, unless it has members or was used after the deletion.
 		g, exists := n.watcher.Find(id)
 		if !exists || e.Source == history.Coordinated && e.At.After(g.Committed) && e.At.After(g.Rebalanced) && g.Members == 0 {
 			visit(id, e)

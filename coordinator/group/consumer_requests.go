@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 )
 
-// The settings of consumer groups (KIP-848), and the topics that they assign.
+// These aliases export the settings of consumer groups (KIP-848), and the catalog of topics whose partitions they assign.
 type (
 	ConsumerConfig   = consumer.Config
 	ConsumerSettings = consumer.Settings

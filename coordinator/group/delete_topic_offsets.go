@@ -12,7 +12,7 @@ func (m *Machine) findTopics(r FindTopics) (found TopicsFound) {
 	for e := range m.dir.Unsorted() {
 		switch {
 		case !e.Stored:
-		case e.hasPending, e.hadPending && !e.wasLoaded: // groups with pending offsets load at startup, unless the read fails
+		case e.hasPending, e.hadPending && !e.wasLoaded: // a group that had pending offsets is still unloaded only if its load failed
 			found.Candidates = append(found.Candidates, e.id)
 		case !e.InMemory:
 			found.OnDisk = append(found.OnDisk, e.id)

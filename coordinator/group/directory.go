@@ -34,7 +34,7 @@ type entry struct {
 
 	habit history.Habit // how the group usually commits; set only while it is evicted (see saveHabits)
 
-	plainEnd storage.Offset // log position after the group's latest non-transactional commit since the shard opened
+	plainEnd storage.Offset // log position after the latest offset written outside a transaction since the shard opened
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
@@ -47,7 +47,7 @@ type resident struct {
 	refusals    *membercheck.Cache // the decoded record of refused commits; nil for most groups
 	resets      int                // the value of state.Group.Resets at the latest call of Machine.report
 
-	committer history.Committer // sender of the latest commit that follow has examined as possibly unusual
+	committer history.Committer // sender of the latest commit that Machine.follow examined as possibly unusual
 }
 
 // notResident is an empty value, shared by the entries of all groups that are not in memory. It must not be changed.
@@ -164,8 +164,8 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.restoreHabits(e)
 }
 
-// KeepLoaded keeps a group that was just loaded, because a request for it is expected soon. The group counts as last used before
-// the given time. KeepLoaded must not be called during a step.
+// KeepLoaded keeps a group in memory that was just loaded, because a request for it is expected soon. For eviction, the group
+// counts as last used before the given time. KeepLoaded must not be called during a step.
 func (m *Machine) KeepLoaded(id string, before time.Time) { m.dir.Expected(m.dir.Find(id), before) }
 
 // idle reports whether the group may be evicted.

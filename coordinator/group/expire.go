@@ -24,9 +24,9 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
-// ShareCalendar sets the function until, which returns the time left before a retention time has certainly passed. After a jump
-// of the clock, that can be longer than the time left before the date end. Like the current time, the function's result is an
-// input of the machine.
+// ShareCalendar sets the function that returns the time left until a retention time has certainly passed. The function's argument
+// end is the date on which the retention time ends. After a jump of the clock, the time left can reach beyond that date. Like the
+// current time, the function's result is an input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }

@@ -90,7 +90,7 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	}
 }
 
-// startingFrom sets Before in the changes of an import to the broker's offsets.
+// startingFrom makes the changes of an import start from the broker's offsets: it stores these offsets in the field Before.
 func startingFrom(atBroker map[entity.TopicPartition]history.Position, changes []history.Change) []history.Change {
 	for i, c := range changes {
 		if before, has := atBroker[entity.PartitionOf(c.Topic, c.Partition)]; has {
@@ -162,9 +162,9 @@ func (m *Machine) markUnsampled(e *entry) {
 	}
 }
 
-// resample schedules a sample of a group's offsets for the history, if the group is loaded for the first time and has committed
-// recently. Its last commits may be missing in the history, because the shard may have closed before it sampled them. Every group
-// is loaded sooner or later, because the first retention check loads all groups.
+// resample schedules a sample of a group's offsets for the history. It does so only at the group's first load, and only if the
+// group has committed recently. The history may lack those last commits, because the shard may have closed before it sampled
+// them. Every group is loaded sooner or later, because the first retention check loads all groups.
 func (m *Machine) resample(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && !e.wasLoaded && m.cfg.History {
 		recently := m.now.Add(-time.Hour)

@@ -19,7 +19,7 @@ func positionOf(o *state.Offset) history.Position {
 // changesOf returns the offset changes that the records make, sorted by partition. g is nil if the group has no records yet.
 func changesOf(g *state.Group, recs []state.Record) []history.Change {
 	var all []history.Change
-	isSorted := true // all is sorted, and has no partition twice
+	isSorted := true // the changes so far are sorted, and contain no partition twice
 	for i := range recs {
 		r := &recs[i]
 		if r.Kind != state.KindOffset || r.Txn.Kind == storage.Pending {

@@ -87,7 +87,7 @@ func committedOffset(g *state.Group, r *state.Record) state.Offset {
 }
 
 // rememberCommit writes a history event if a commit is unusual, for example because it moves an offset back or seems to come from
-// a tool. Most ordinary commits get no event, but restore.Judge needs some of them to judge an earlier commit.
+// a tool. An ordinary commit gets an event only if restore.Judge needs it to judge an earlier commit.
 func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	c := history.Commit{By: m.sender.committer}
 	if r.Generation >= 0 {

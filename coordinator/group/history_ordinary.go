@@ -40,8 +40,8 @@ func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) b
 		predatesStart = predatesStart && isOld
 	}
 	// kcoord forgets who sent the earlier commits when it restarts. So it assumes that a commit right after a restart comes from
-	// the group's consumer. A tool's commit is then noticed only if it advances an offset far. kcoord drops this assumption after
-	// a rebalance, because a new member may have skipped deleted records.
+	// the group's consumer. A tool's commit is then noticed only if it moves an offset far ahead. After a rebalance, kcoord no
+	// longer makes this assumption, because a new member may have skipped deleted records.
 	followsStart := predatesStart && !e.hasRebalanced && !previous.IsZero() && m.now.Sub(previous).Abs() <= history.MaxStartPause
 	return isKnown || followsStart || !c.HadMembers && m.followReconnect(g, e.committer, by, recs)
 }
@@ -69,7 +69,7 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 		return false
 	case step == 0:
 		return true
-	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // restore.Judge needs the next commit, unless that one left the partition out
+	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // restore.Judge awaits this commit, unless the sender has already made one without this partition
 		return false
 	case isOwn && usual == 0: // the consumer began at an empty partition, so there is no earlier advance to compare
 		return true

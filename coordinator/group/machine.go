@@ -32,8 +32,8 @@ type Machine struct {
 	expiry    timerheap.Sweep[*entry]
 
 	memberBytes int  // memory of the members of all groups
-	mustThaw    bool // consumer groups were turned on after the latest step
-	isUnlimited bool // the step writes consumer group records, whose sizes package consumer checks
+	mustThaw    bool // consumer groups were turned on again, so the next step must call thaw
+	isUnlimited bool // the step's records have no size limit, as for a consumer group or a move
 
 	changed      func(id string, isUrgent bool) // see ReportChanges
 	sessionGrace func() time.Duration           // see ShareSessionGrace
@@ -44,7 +44,7 @@ type Machine struct {
 	openedAt    storage.Offset // the end of the log when the shard opened
 	readSamples func(value []byte) []history.Event
 	sender      *Sender             // sender of the current request
-	txnSenders  map[int64]txnSender // sender of each producer's pending offsets, by producer id
+	txnSenders  map[int64]txnSender // sender of the pending offsets, by producer id; kept until the marker
 	topicID     func(topic string) [16]byte
 	isShort     func() bool // see ShareShortage
 	isBlocked   func() bool
@@ -280,7 +280,7 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)
-	case oldKind == kindConsumer && e.kind != oldKind: // urgent too: a consumer group at the broker hinders a downgrade of Kafka
+	case oldKind == kindConsumer && e.kind != oldKind: // urgent too: the mirror's copy is a consumer group, which hinders a downgrade of Kafka
 		m.report(e, g, wentBack)
 	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone, e.kind != oldKind:
 		m.report(e, g, advanced)

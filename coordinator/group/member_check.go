@@ -334,9 +334,9 @@ type offsetKey struct {
 	entity.TopicPartition
 }
 
-// rememberPassed writes a history event for a commit that may have skipped the records of an earlier, refused commit. The event
-// lists the partitions in passed, whose offsets are now beyond those from before the refusal. The commit's ordinary event then
-// omits these partitions.
+// rememberPassed writes a history event for a commit that may have skipped the records of an earlier, refused commit. The
+// argument passed lists the partitions whose offsets are now higher than before the refusal. The event contains these partitions,
+// and the commit's ordinary event omits them.
 func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs []state.Record, by history.Actor, out *output) {
 	if len(passed) == 0 || !m.cfg.History {
 		return

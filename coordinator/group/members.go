@@ -19,7 +19,7 @@ type members interface {
 	// Close stops the timers, and replies to parked requests.
 	Close()
 
-	// These four methods handle requests of the classic protocol, because both kinds of groups can have classic members.
+	// The next four methods handle requests of the classic protocol. Both kinds of groups can have classic members.
 	Join(machine.Token, Join, *output)
 	Sync(machine.Token, Sync, *output)
 	Heartbeat(Heartbeat) *kmsg.HeartbeatResponse

@@ -109,8 +109,8 @@ func (m *Machine) classicObstacle(written *state.Classic) string {
 	return ""
 }
 
-// sizeObstacle checks that the records with the members' metadata, which the group's next rebalance may write, would each fit
-// into a record batch. It returns the reason if one is too large, and otherwise "".
+// sizeObstacle returns why the broker's records of a group are too large for kcoord, or "". Each record with members' metadata
+// must fit into a record batch, because the group's next rebalance may write it again.
 func (m *Machine) sizeObstacle(records *state.Group) string {
 	largest := 0
 	measure := func(r state.Record) {

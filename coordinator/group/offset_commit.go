@@ -60,7 +60,7 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 					oldest = o.Committed
 				}
 			}
-			if !expires.IsZero() { // records with an expiry time cannot store the two fields below
+			if !expires.IsZero() { // a record with an expiry time cannot store a leader epoch or a topic id
 				o.LeaderEpoch, o.TopicID = -1, [16]byte{}
 			}
 		}
@@ -78,7 +78,7 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 func (m *Machine) mayCommit(e *entry, by kind.Committer) (code int16, unlessOwner bool) {
 	switch {
 	case !e.isSupported():
-		return none, false // the members are not known, so this is like a commit from outside the group
+		return none, false // the members of an unsupported group are not known, so accept the commit as a non-member's
 	case state.TooLong(e.id):
 		return invalidGroupID, false
 	case e.members == nil && by.Epoch >= 0:

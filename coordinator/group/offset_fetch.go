@@ -46,7 +46,7 @@ func (m *FetchMemory) Reset(parts int) {
 func (m *FetchMemory) add(p kmsg.OffsetFetchResponseGroupTopicPartition, metadata string) {
 	p.Metadata = &noMetadata
 	if metadata != "" {
-		if len(m.metadata) == 0 { // allocate all of it now, because partitions will point into it
+		if len(m.metadata) == 0 { // allocate the whole slice now, because partitions will point into it
 			m.metadata = slices.Grow(m.metadata, cap(m.parts))
 		}
 		m.metadata = append(m.metadata, metadata)
@@ -99,15 +99,15 @@ func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseG
 	return resp
 }
 
-// isOtherTopic reports whether an offset belongs to a deleted topic that had the name of the requested one (v10). If
-// one of the ids is missing, it returns false, like Kafka's isMismatchedTopicId.
+// isOtherTopic reports whether an offset belongs to a deleted topic with the same name as the requested topic. It compares the
+// topic ids (OffsetFetch v10). If either id is missing, it returns false, like Kafka's isMismatchedTopicId.
 func isOtherTopic(stored, requested [16]byte) bool {
 	var unknown [16]byte
 	return stored != requested && stored != unknown && requested != unknown
 }
 
-// This method returns all committed offsets of a group, sorted by topic and partition. It omits partitions that only
-// have a pending offset.
+// all returns every committed offset of a group, sorted by topic and partition. It omits partitions that only have a pending
+// offset.
 func (m *FetchMemory) all(g *state.Group, r Fetch) *kmsg.OffsetFetchResponseGroup {
 	if g == nil {
 		return m.begin(r.Group, 0, 0)
@@ -123,7 +123,7 @@ func (m *FetchMemory) all(g *state.Group, r Fetch) *kmsg.OffsetFetchResponseGrou
 	return resp
 }
 
-// This method adds a partition with its committed offset. If the request requires stable offsets and the partition has
+// offset adds a partition with its committed offset to the response. If the request requires stable offsets and the partition has
 // a pending offset, it adds an error instead.
 func (m *FetchMemory) offset(g *state.Group, r Fetch, topic string, partition int32, o *state.Offset) {
 	if r.RequireStable && g != nil && g.HasPending(topic, partition) {

@@ -11,8 +11,9 @@ import (
 // TopicsInDoubt returns the topics of a request that may have been deleted and created again since the group committed its
 // offsets. The group must be loaded.
 //
-// For a Fetch, these are the topics whose offsets the response would contain, and the topics whose offsets are hidden because
-// they seemed deleted. For a commit, these are the topics in which a new offset does not continue from the committed one.
+// For a Fetch, these are the topics whose offsets the response would contain, and the topics whose offsets are hidden because the
+// topics seemed deleted. For a commit, these are the topics in which a partition has no committed offset yet, or gets a lower
+// offset or leader epoch.
 func (m *Machine) TopicsInDoubt(req Request) (names []string) {
 	id, _ := req.Entity()
 	g := m.hard.Group(id)

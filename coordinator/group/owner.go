@@ -134,8 +134,8 @@ func private(key, value []byte) state.Record {
 	return state.Record{Kind: state.KindOrphan, Key: key, Value: value, Tombstone: value == nil}
 }
 
-// applyPrivate applies a record whose key has none of Kafka's types (an orphan), if it is one of kcoord's own records about a
-// group.
+// applyPrivate applies one of kcoord's own records about a group. It is called for each record whose key has none of Kafka's
+// types (an orphan). It ignores those that are not kcoord's.
 func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	id, label, ok := ownership.ParseKey(rec.Key)
 	if !ok {

@@ -11,8 +11,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// maxDeletion limits the size of the records of one deletion, or of one change by an operator, in bytes. It is higher
-// than the limit for other requests, so that large groups can be deleted. Kafka 4.4.0 cannot delete them.
+// maxDeletion limits the size of the records of one deletion, or of one change by an operator, in bytes. It is higher than the
+// limit for other requests, so that large groups can be deleted. Kafka 4.4.0 cannot delete such groups.
 const maxDeletion = 64 << 20
 
 // maxBatch returns the limit for the records of a client's request, in bytes. It is never below Kafka's default.
@@ -63,7 +63,7 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 		out.Reset()
 		op := operation{m: m, e: e, token: in.Token, out: out, refusal: unknownServerError}
 		op.run(in.Req)
-		if !e.Stored || e.members == nil { // the request has created or deleted the group
+		if !e.Stored || e.members == nil { // the refused request has created or deleted the group in memory, so undo that
 			m.restore(e)
 		}
 	}

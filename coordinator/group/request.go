@@ -55,7 +55,7 @@ type CommitBy struct {
 type Fetch struct {
 	*kmsg.OffsetFetchRequestGroup
 	RequireStable bool         // partitions with pending offsets get UNSTABLE_OFFSET_COMMIT (v7, KIP-447)
-	Memory        *FetchMemory // memory for the response; if nil, it is allocated, and even a held group is answered
+	Memory        *FetchMemory // memory for the response; nil: allocate it, and answer even if the group is held
 	ByID          bool         // the client has sent the topic ids (v10); otherwise kcoord has looked them up
 }
 

@@ -101,7 +101,7 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 		if kept.Expires != 0 {
 			o.Expires = time.UnixMilli(kept.Expires).UTC()
 		} else {
-			o.TopicID = t.ID // only here, because a record with an expiry time cannot store a topic id
+			o.TopicID = t.ID // set the id only without an expiry time, because a record cannot store both
 		}
 		recs = append(recs, state.Record{Kind: state.KindOffset, Group: e.id, Topic: t.Name, Partition: partition, Offset: o})
 	}
@@ -113,7 +113,7 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setaside.Result {
 	for _, t := range e.setAsideTopics() {
 		rec := e.readSetAside(t)
-		// The retention time starts when the last member leaves. That may have been as late as the first expiry check after
+		// The retention time starts when the last member leaves. The member may have left as late as the first expiry check after
 		// rec.Since, so add the interval between two checks.
 		expires := time.UnixMilli(rec.Since).Add(setaside.ExpiryInterval).Add(m.cfg.Retention).UnixMilli()
 		for _, o := range rec.Offsets {

@@ -27,8 +27,8 @@ type SetOffsets struct {
 	// The remaining fields go into the history.
 	By     history.Actor
 	Detail string
-	// IsTake marks an import that is not known to change any of the broker's offsets. The history records it as a move, which
-	// no undo reverses.
+	// IsTake marks an import that changes none of the broker's offsets, as far as kcoord knows. The history records it as a move
+	// to kcoord, which an undo does not reverse.
 	IsTake bool
 	// Replaced has the broker's offsets if an import changes them. An undo of the import returns to these offsets.
 	Replaced map[entity.TopicPartition]history.Position
@@ -98,7 +98,7 @@ func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
 // maySetOffsets returns an error code if a change is invalid or would disturb a member.
 func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 	switch {
-	case state.TooLong(r.Group): // as in OffsetCommit, the id may be empty
+	case state.TooLong(r.Group): // check only the length: as in OffsetCommit, the group id may be empty
 		return invalidGroupID
 	case !e.isSupported():
 		return groupIDNotFound
@@ -106,7 +106,7 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 		return offsetMetadataTooLarge
 	case r.size() > maxDeletion:
 		return kerr.InvalidCommitOffsetSize.Code
-	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // checked last: a dry run may ignore it
+	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // check this last, because a dry run continues after this error
 		return nonEmptyGroup
 	}
 	return none
@@ -118,7 +118,7 @@ func (m *Machine) hasLongText(c OffsetChange) bool {
 
 // size returns the bytes of the request's records. It leaves out the few bytes by which their formats differ.
 func (r SetOffsets) size() (bytes int) {
-	const tombstone, value = 17, 24 // bytes of a tombstone and extra bytes of a value, without strings
+	const tombstone, value = 17, 24 // bytes of a key, and extra bytes if the record has a value; both without strings
 	for _, c := range r.Changes {
 		bytes += tombstone + len(r.Group) + len(c.Topic)
 		if c.New >= 0 {

@@ -137,11 +137,11 @@ var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
-			code = unknownMemberID // a give-back removed this member, not a duplicate instance; clients survive this code
+			code = unknownMemberID // the member lost its id in a give-back, not to a duplicate instance; this code is not fatal for clients
 		}
 		return code, LegacyNot
 	}
-	// Passing Kafka's checks does not prove membership. They accept some negative generations with any member id, and
+	// Passing Kafka's checks does not prove membership. Those checks accept some negative generations with any member id, and
 	// every commit to a streams or share group.
 	if isMember := e.isSupported() && r.MemberID != "" && r.Generation >= 0; isMember {
 		return none, LegacyNot

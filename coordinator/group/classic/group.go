@@ -27,8 +27,8 @@ type Group struct {
 	joining  int                // members with a parked JoinGroup
 	unsynced int                // members that have not synced in this generation
 	support  map[string]int     // protocol → number of members that support it
-	// isFromRecord means that members of this generation were loaded from the group's record, which stores only one protocol for
-	// each member.
+	// isFromRecord means that members of this generation were loaded from the group's record. Their other protocols are unknown,
+	// because the record stores only one protocol for each member.
 	isFromRecord bool
 
 	bytes         int // memory of the members, including pending ones
@@ -161,7 +161,7 @@ func (g *Group) Describe() (*kmsg.DescribeGroupsResponseGroup, int32) {
 		d := kmsg.DescribeGroupsResponseGroupMember{
 			MemberID: mb.id, InstanceID: mb.instance, ClientID: mb.clientID, ClientHost: mb.clientHost, MemberAssignment: mb.assignment,
 		}
-		if g.state == stable { // during a rebalance a member may not support the protocol
+		if g.state == stable { // during a rebalance, a member may not support the group's current protocol
 			d.ProtocolMetadata = mb.metadata(g.protocol)
 		}
 		resp.Members[i] = d

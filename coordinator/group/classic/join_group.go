@@ -114,8 +114,8 @@ func (g *Group) joinKnown(s *Step, tok machine.Token, r Join) {
 	case g.state == completingRebalance && sameProtocols(mb.protocols, ps):
 		s.Out.Reply(tok, g.joined(mb)) // the member repeats its request, because it has missed the reply
 	case g.state == stable && g.leader != mb && sameProtocols(mb.protocols, ps):
-		// The member's protocols have not changed, so no rebalance is needed. Only the leader's join still causes a rebalance,
-		// because the leader may know of changes that its metadata does not show.
+		// The member's protocols have not changed, so no rebalance is needed. The leader is an exception: its join causes a
+		// rebalance, because the leader may know of changes that its metadata does not show.
 		s.Out.Reply(tok, g.joined(mb))
 	case g.state == empty:
 		s.Out.Reply(tok, JoinError(unknownMemberID, r.MemberID))

@@ -12,8 +12,8 @@ func (g *Group) endSession(s *Step, mb *member) {
 		}
 		return
 	}
-	// While a member waits for a reply, it sends no heartbeats, so its session must not end. The reply will start a new
-	// session. A new member is removed nevertheless, because its client may be gone.
+	// While a member waits for a reply, it sends no heartbeats, so its session must not end. The reply will start a new session.
+	// A new member is an exception: it is removed after newMemberTimeout, because its client may be gone.
 	if !mb.isNew && (len(mb.joins) > 0 || len(mb.syncs) > 0) {
 		return
 	}

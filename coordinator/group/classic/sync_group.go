@@ -83,7 +83,7 @@ func (g *Group) assign(s *Step, assignments []kmsg.SyncGroupRequestGroupAssignme
 		return
 	}
 	for _, mb := range g.sorted {
-		mb.assignment = bytes.Clone(mb.assignment) // until now it was in the request's memory
+		mb.assignment = bytes.Clone(mb.assignment) // the assignment still points into the request's memory
 	}
 	s.Out.Record(g.record()) // the record's time is the end of the join phase, as in Kafka
 	for _, mb := range g.sorted {

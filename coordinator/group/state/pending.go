@@ -18,7 +18,7 @@ type recordKey struct {
 	partition int32
 	legacy    bool
 
-	// The whole key; only set for the kind KindOther.
+	// bytes is the whole encoded key. It is only set for the kind KindOther.
 	bytes string
 }
 
@@ -143,9 +143,9 @@ func (s *Groups) endTransaction(offset storage.Offset, marker *Record) {
 	}
 }
 
-// Outcome returns the pending offsets of a producer that would take effect if its transaction committed now, and for which
-// isWanted is true. There is one list for each group, in the order of the group ids. The returned records are not marked as
-// transactional.
+// Outcome returns the pending offsets of a producer that would take effect if its transaction committed now. It omits those for
+// which isWanted is false. There is one list for each group, in the order of the group ids. The returned records are not marked
+// as transactional.
 func (s *Groups) Outcome(producerID int64, isWanted func(*Group, Record) bool) (all [][]Record) {
 	p := s.producers[producerID]
 	if p == nil {

@@ -45,7 +45,7 @@ type snapshot struct {
 }
 
 type subscriber struct {
-	member         *member // Run must not use it
+	member         *member // Job.Run must not use this pointer, because it runs outside the step
 	id, instance   string
 	names, matches []string
 	regex          string
@@ -99,7 +99,7 @@ func (j Job) Run() Result {
 	in := j.input
 	slices.SortFunc(in.members, func(a, b subscriber) int { return strings.Compare(a.id, b.id) })
 	spec := assignor.Spec{Members: make([]assignor.Member, len(in.members)), Partitions: map[assignor.TopicID]int32{}}
-	shared := map[string][]assignor.TopicID{} // by subscription; the assignors are faster if members share a list
+	shared := map[string][]assignor.TopicID{} // topic ids by subscription; the assignors are faster if members share a list
 	var key []byte
 	for i, m := range in.members {
 		key = m.appendSubscription(key[:0])

@@ -63,7 +63,7 @@ func (g *Group) describe(cat *Catalog, members []*member) *kmsg.ConsumerGroupDes
 	return &resp
 }
 
-// Observe describes the group for operators, both in its own terms and in those of classic groups.
+// Observe describes the group for operators in two formats: as a consumer group, and as DescribeGroups shows a classic group.
 func (g *Group) Observe() (*Observed, *kmsg.DescribeGroupsResponseGroup) {
 	cat, members := g.s.Catalog(), g.sorted()
 	o, classic := &Observed{ConsumerGroupDescribeResponseGroup: g.describe(cat, members)}, kmsg.NewDescribeGroupsResponseGroup()
@@ -101,7 +101,7 @@ func (g *Group) RevokingSince() (oldest time.Time) {
 	return oldest
 }
 
-// held returns all partitions that the member may own.
+// held returns all partitions that the member may still own: the assigned ones, and those that it is giving up.
 func (mb *member) held() holdings { return slices.Concat(mb.assigned, mb.revoking).sorted() }
 
 // named returns the partitions sorted by the names of their topics, and omits deleted topics. While the topics are not

@@ -52,8 +52,8 @@ type Group struct {
 	// rebalancing, or if its assignment does not fit the topics. The step that upgrades the group must then raise the group
 	// epoch.
 	isIncomplete bool
-	// isDowngradePending means that the group must check again whether to become a classic group. The topics may have been
-	// unknown at the last check.
+	// isDowngradePending means that the group must check again whether to become a classic group, because the cluster's topics
+	// may have been unknown at the last check.
 	isDowngradePending bool
 	changes            uint64          // counts the written records
 	latest             *kind.Rebalance // nil if there was none since the group was loaded

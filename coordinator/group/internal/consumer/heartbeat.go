@@ -33,7 +33,7 @@ type Reply struct {
 	// and sends the matches to the group. If the group gets none, a later reply asks again.
 	Resolve []string
 
-	memberID string // MemberID points to it, which saves an allocation
+	memberID string // the response's MemberID points to this field, which saves an allocation
 }
 
 func (r Heartbeat) reply(memberID string, epoch int32) *Reply {
@@ -115,7 +115,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		if !r.Joins() {
 			g.renewSession(mb)
 		}
-		return nil, &Failure{Code: coordinatorLoadInProgress} // a client repeats its changes only after an error
+		return nil, &Failure{Code: coordinatorLoadInProgress} // reply with an error, or the client would not send its changes again
 	}
 
 	cat, resubscribed := g.catalog(), false
@@ -146,7 +146,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		interval = min(interval, soon)
 	}
 	reply.HeartbeatIntervalMillis, reply.Resolve = int32(interval.Milliseconds()), g.dueRegexes(cat)
-	// After an error, a client sends all fields again. It may have missed a reply, so it gets its assignment again.
+	// After an error, a client sends all fields again. Such a client may have missed a reply, so it gets its assignment again.
 	isFull := r.RebalanceTimeoutMillis != -1 && (r.SubscribedTopicNames != nil || r.SubscribedTopicRegex != nil) && r.Topics != nil
 	if isFull || reassigned || mb.isMisled {
 		mb.isMisled = false
@@ -220,8 +220,8 @@ func (r Heartbeat) applyTo(in info, maxBytes int) info {
 	return in
 }
 
-// checkChange checks whether a member may get this member id and this info. That includes the validity of a new regular
-// expression.
+// checkChange checks whether a member may get the member id and the info next. It also checks that a new regular expression is
+// valid.
 func (g *Group) checkChange(mb *member, id string, next info) *Failure {
 	if regex := next.SubscribedTopicRegex.String; regex != "" && g.patterns[regex] == 0 {
 		if err := topicregex.Check(regex); err != nil {

@@ -30,8 +30,8 @@ const (
 	partitionBytes = 40
 )
 
-// infoBytes returns the memory of a member without its partitions. Strings are kept both decoded and encoded, and the
-// id is also part of three keys.
+// infoBytes returns the memory of a member without its partitions. Strings count twice, because they are kept both decoded and
+// encoded. The member id counts four times, because it is also part of three record keys.
 func infoBytes(id string, in *info) int {
 	text := len(in.InstanceID.String) + len(in.RackID.String) + len(in.ClientID) + len(in.ClientHost) + len(in.SubscribedTopicRegex.String)
 	for _, p := range protocolsOf(in) {

@@ -14,7 +14,7 @@ func (g *Group) leave(r Heartbeat) (*Reply, *Failure) {
 		return nil, failure
 	case r.MemberEpoch == leaveEpoch:
 		g.remove(kind.MemberLeft, nil, mb)
-	default: // the member keeps its partitions until its session ends
+	default: // a static member that will return keeps its partitions until its session ends
 		next := mb.current
 		next.epoch, next.assigned, next.revoking = staticLeaveEpoch, mb.assigned.since(0), nil
 		g.putCurrent(mb, next)

@@ -37,11 +37,11 @@ type member struct {
 	hasTarget  bool // a record stores the member's target
 	current
 
-	restored      bool      // the member has sent no request since RestartTimers, as after a load
+	restored      bool      // the member has been silent since the load, or since RestartTimers
 	isMisled      bool      // Drain has sent an empty assignment, so the next reply must contain the real one
 	revokingSince time.Time // zero unless the member has partitions outside its target
 	session       timerheap.Timer[Event]
-	deadline      timerheap.Timer[Event] // when the member must have given up partitions; if classic, joined or synced
+	deadline      timerheap.Timer[Event] // for giving up partitions; for a classic member, for its next join or sync
 }
 
 func newMember(id string) *member {
@@ -117,8 +117,8 @@ func (g *Group) checkInfo(mb *member, id string, next *info) *Failure {
 	return g.s.checkGrowth(kind.Refusal{Group: g.id, Client: kind.Client{ID: next.ClientID, Host: next.ClientHost}, Bytes: growth}, 1)
 }
 
-// checkGrowth checks whether the node has memory for r.Bytes more bytes, which the given number of members need in total. If not,
-// it emits r as an effect and returns a failure.
+// checkGrowth checks whether the node has memory for r.Bytes more bytes. The argument members is the number of members that need
+// these bytes together. If memory is short, checkGrowth emits r as an effect and returns a failure.
 func (s *Step) checkGrowth(r kind.Refusal, members int) *Failure {
 	r.Used = s.UsedMemberBytes()
 	if kind.Exceeds(r, members, s.MaxMemberBytes) {

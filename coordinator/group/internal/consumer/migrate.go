@@ -35,7 +35,7 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 		if members[i], claimed[i], problem = upgraded(cat, &r, &r.Members[i], mayAssignData); problem != "" {
 			return nil, fail(groupIDNotFound, cannot, id, problem)
 		}
-		// Topics and partitions take far more memory once they are decoded.
+		// Check the memory limit, because topics and partitions take far more memory decoded than in the classic group's bytes.
 		growth.Bytes += namesBytes(members[i].info.SubscribedTopicNames) + partitionBytes*max(len(members[i].assigned), len(claimed[i]))
 		if failure := s.checkGrowth(growth, len(members)); failure != nil {
 			return nil, failure
@@ -45,7 +45,7 @@ func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure)
 	for _, mb := range members {
 		g.putInfo(mb, &mb.info)
 	}
-	g.turnover = r.Turnover                      // these members are not new
+	g.turnover = r.Turnover                      // putInfo has counted the members as newly joined, but they are not
 	epoch := s.unusedEpoch(max(r.Generation, 1)) // a member that got the epoch 0 would join again and again
 	g.putEpoch(epoch, g.topicsHash(cat))
 	for _, mb := range members {

@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// Obstacle returns why kcoord cannot take over a group that was loaded from a broker's records, or "". checkSession returns such
-// a reason for the session timeout of a classic member.
+// Obstacle returns why kcoord cannot take over a group that was loaded from a broker's records, or "" if it can. The function
+// checkSession returns why a classic member's session timeout is not allowed, or "".
 func (g *Group) Obstacle(checkSession func(member string, timeout time.Duration) string) string {
 	cfg := &g.s.Config
 	switch {

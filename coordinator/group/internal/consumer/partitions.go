@@ -132,7 +132,8 @@ func (c claims) areWithin(assigned holdings) bool {
 	return !slices.ContainsFunc(c, isOther) && !c.mayInclude(func(p partition) bool { return !assigned.has(p) })
 }
 
-// mayInclude reports whether the client may own a partition that satisfies a condition.
+// mayInclude reports whether the client may own a partition that satisfies a condition. The result is true if the client has not
+// said which partitions it owns.
 func (c claims) mayInclude(is func(partition) bool) bool {
 	for _, t := range c {
 		for _, number := range t.Partitions {

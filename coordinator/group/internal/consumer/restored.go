@@ -12,7 +12,8 @@ const (
 	maxAheadOfClock = 1 << 16
 )
 
-// unusedEpoch returns the epoch from which a group continues when its first member joins.
+// unusedEpoch returns the epoch from which a group continues when its first member joins. That is the current epoch, unless a
+// restore or a downgrade has removed records.
 func (s *Step) unusedEpoch(current int32) int32 {
 	if !s.WasRestored() {
 		return current

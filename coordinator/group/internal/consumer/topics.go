@@ -18,7 +18,7 @@ const maxLag = 10 * time.Second
 
 // catalogLag tracks whether the current catalog of topics is older than the catalog that the group used before it was loaded.
 type catalogLag struct {
-	highest []partition // for each topic, the highest assigned partition, while the catalog lacks it
+	highest []partition // the highest assigned partition of each topic, until a catalog contains it
 	since   time.Time   // when the group first saw a catalog
 }
 
@@ -99,7 +99,7 @@ func (g *Group) noticeTopics(cat *Catalog) {
 
 // regexRefresh remembers when the group's regular expressions were matched against the topics.
 type regexRefresh struct {
-	askedAt    time.Time // zero if no answer is outstanding
+	askedAt    time.Time // when a reply last asked for a resolution; zero if none is outstanding
 	resolvedAt time.Time
 	// attempts is not stored, so it is empty after the group is loaded. Storing it would be useless: each attempt contains the
 	// version of a catalog, and such versions cannot be compared across processes.

@@ -20,8 +20,8 @@ const (
 // Replaced is the value of Turnover.LeftBecause for a static member whose instance has joined with a new id.
 const Replaced = "was replaced by a client with the same instance id"
 
-// Predicate returns the part of the cause's text that says what the member did, for Turnover.LeftBecause. It appends the client's
-// reason, which may be nil.
+// Predicate returns the part of the cause's text that says what the member did, such as "left", for Turnover.LeftBecause. It
+// appends the client's reason, which may be nil.
 func (c Cause) Predicate(reason *string) string {
 	_, predicate, _ := strings.Cut(string(c), "member ")
 	if text := Reason(reason); text != "" {

@@ -20,8 +20,8 @@ const (
 	// writePoll is how often an EndTxn checks whether the writes in flight have ended. It is short, because the producer is
 	// waiting.
 	writePoll = 5 * time.Millisecond
-	// describeFor is how long an EndTxn waits for the broker's coordinator. It is long, because KafkaJS does not repeat an EndTxn
-	// after an error. Most clients wait 30 s for a response.
+	// describeFor is how long an EndTxn waits for the broker's coordinator to describe the transaction. It is long, because
+	// KafkaJS does not repeat an EndTxn after an error. Most clients wait 30 s for a response.
 	describeFor   = 20 * time.Second
 	describePause = 200 * time.Millisecond
 )
@@ -29,7 +29,7 @@ const (
 // writes tracks whether a write of a transactional id may still reach a broker.
 type writes struct {
 	inFlight int
-	overdue  int // how many of the writes in flight are no longer awaited
+	overdue  int // how many of the writes in flight have outlasted an EndTxn's wait for them
 	// isLost is true after a write got no response. It is also true if the producer commits offsets for a group, and the Verifier
 	// has not seen it add that group to the transaction. The producer may then have sent the same offsets before.
 	isLost bool

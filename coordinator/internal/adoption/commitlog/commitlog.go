@@ -22,7 +22,7 @@ import (
 // of all of the broker's groups in that partition.
 const keepFor = time.Minute
 
-// maxStall is the time without progress after which an interrupted read no longer counts as advancing.
+// maxStall is how long an interrupted read of the log still counts as advancing after it last made progress.
 const maxStall = 30 * time.Second
 
 // ErrStillReading means that the context ended while the read was still making progress. Another call continues the read.

@@ -169,9 +169,9 @@ func (m *Mirror) report(ctx context.Context, r *round, previous error) {
 type bypass struct {
 	kind, group string
 	found       string // describes the first offset at the broker that the mirror did not expect
-	// mayBeOwnLoss means that the mirror has written no offsets of the group since the mirror started. So the unexpected offset
-	// at the broker need not come from another client. kcoord may have copied it there earlier, and then lost its own record of
-	// it.
+	// mayBeOwnLoss means that the unexpected offset at the broker need not come from another client: kcoord may have copied it
+	// there earlier, and then lost its own record of it. That is possible only if the mirror has written no offsets of the group
+	// since the mirror started.
 	mayBeOwnLoss bool
 	hasLower     bool // an import would rewind at least one partition
 }

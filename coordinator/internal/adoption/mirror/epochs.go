@@ -6,8 +6,9 @@ import "context"
 // got one of its earlier epochs there, the broker would accept its stale commits. So the mirror raises the broker's group epoch
 // to kcoord's. No request sets an epoch directly, but each visit adds one. In a visit, a temporary member joins and leaves.
 const (
-	// maxEpochGap is the largest gap between kcoord's group epoch and the broker's that the mirror closes. Each member adds two
-	// to this limit. A larger gap stays open, because a stale commit would have to be late by that many rebalances to do harm.
+	// maxEpochGap is the largest gap between kcoord's group epoch and the broker's that the mirror closes. Each member of the
+	// group adds two to this limit. A larger gap stays open, because a stale commit could do harm only if it were late by that
+	// many rebalances.
 	maxEpochGap = 1000
 	// maxBatchVisits limits how often a batch lets a temporary member join and leave, because that delays the copying of the next
 	// offsets. It does not apply to a flush.
@@ -23,7 +24,7 @@ func (r *round) missingEpochs() int {
 	if gap > maxEpochGap+2*r.Members {
 		return 0
 	}
-	return gap + r.Members // add in advance the epoch that a give-back needs for each member, to keep its flush quick
+	return gap + r.Members // a give-back adds an epoch for each member; add these now, so that its flush is quick
 }
 
 func (r *round) raiseEpoch(ctx context.Context) error {

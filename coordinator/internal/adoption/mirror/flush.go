@@ -170,7 +170,7 @@ func (r *round) checkTopics(ctx context.Context) error {
 	for _, t := range resp.Topics {
 		name := *cmp.Or(t.Topic, new(""))
 		id, hasID := r.TopicIDs[name]
-		// Brokers that do not report the authorized operations send one of these two numbers.
+		// A broker that does not report the authorized operations sends math.MinInt32 or 0.
 		mayRead := t.AuthorizedOperations == math.MinInt32 || t.AuthorizedOperations == 0 || t.AuthorizedOperations&(1<<kmsg.ACLOperationRead) != 0
 		switch {
 		case t.ErrorCode == kerr.TopicAuthorizationFailed.Code, !mayRead:

@@ -32,7 +32,7 @@ const (
 type description struct {
 	form            form
 	epochAtBroker   int32 // the group epoch, if it is a consumer group
-	describeErr     error // why the form is undescribed
+	describeErr     error // the error that kept the mirror from learning the form
 	hasMembers      bool  // the group has members other than the mirror's temporary one
 	hasMirrorMember bool  // an interrupted round has left the mirror's member there
 	lacksConsumers  bool  // the broker does not serve KIP-848
@@ -116,7 +116,7 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.RebalanceTimeoutMillis, req.ProtocolType, req.Protocols = r.id, 1000, "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
 	var code int16
-	for _, session := range []time.Duration{10 * time.Second, 45 * time.Second, 6 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute} { // try until the broker's limits allow one
+	for _, session := range []time.Duration{10 * time.Second, 45 * time.Second, 6 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute} { // try session timeouts until the broker accepts one
 		req.SessionTimeoutMillis = int32(session.Milliseconds())
 		resp, err := req.RequestWith(ctx, r.broker)
 		if err != nil {

@@ -14,7 +14,7 @@ const (
 	firstSweep = 3 * time.Second // delay of the first sweep, so that clients come first after a start
 	sweepPause = 30 * time.Second
 	sweepRate  = 100 // groups per second in a periodic sweep; an urgent one, like the first, uses the full rate
-	sweepCost  = 0.2 // cost of a sweep's round that only compares, relative to a write; comparisons are batched
+	sweepCost  = 0.2 // cost of a round that only compares, relative to a write; low because comparisons are batched
 )
 
 // runBatch runs one round for each group, which compares the group's offsets with their copy at the broker. The outcome contains
@@ -69,7 +69,7 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 		if len(groups) < size {
 			pause = max(pause, min(poll, c.Interval))
 		}
-		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // not for retries, which may contain only bypassed groups
+		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // retries do not count, because all their groups may be bypassed
 		if !isFruitless && !o.isSlow(c.Rate) {
 			m.queue.setOnTime(l, time.Now().Add(pause))
 		}
