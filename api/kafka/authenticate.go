@@ -139,7 +139,7 @@ func (c *conn) admit(key int16, n int) error {
 	if c.isStranger() {
 		return c.admitLogin(n)
 	}
-	if c.needsCheck && key != kmsg.SASLHandshake.Int16() { // not before SaslHandshake: the session may have expired, and the check would fail
+	if c.needsCheck && key != kmsg.SASLHandshake.Int16() { // skip the check for SaslHandshake: the session may have expired, so the check could fail
 		return c.checkBrokerAfterLogin()
 	}
 	return nil

@@ -197,14 +197,15 @@ func (c *conn) checkBrokerIsUp() error {
 	return err
 }
 
-// maxProducePause limits the wait in pauseProducer. Ten such pauses add up to the default delivery.timeout.ms of Java's producer.
+// maxProducePause limits the wait in pauseProducer. With this pause, ten retries of a producer last as long as the default
+// delivery.timeout.ms of Java's producer.
 const maxProducePause = 12 * time.Second
 
 // pauseProducer waits for the broker to return before kcoord closes a connection whose Produce could not be forwarded. Without
 // the pause, producers would use up their retries while the broker restarts.
 //
-// Only a sidecar without a quorum pauses. Other ports slow producers down by refusing connections, as a dead broker does. Such a
-// sidecar cannot do that, because clients still need it as their coordinator.
+// Only a sidecar without a quorum pauses. Its port normally stays open, because clients still need it as their coordinator.
+// Gateways and quorums need no pause: their port for a dead broker refuses connections, which slows producers down.
 func (c *conn) pauseProducer() {
 	up := c.srv.o.Upstream
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {

@@ -14,7 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/clients"
 )
 
-// Clients returns the connected clients, without kcoord's probes. A connection has the client id of its first request.
+// Clients returns the connected clients, without the connections on which kcoord tests its own ports. Each connection is listed
+// with the client id of its first request.
 func (s *Server) Clients() []clients.Connected {
 	var all []clients.Connected
 	for _, c := range s.connections() {

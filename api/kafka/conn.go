@@ -59,11 +59,11 @@ type conn struct {
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
-	expectedNode   int32             // the broker id that the client has named in ApiVersions; used by the reader
+	expectedNode   int32             // the node id that the client has named in ApiVersions, which may be an alias; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 	keepAliveTimer atomic.Pointer[time.Timer]
-	keptAliveAt    time.Time // when the dial or the latest keepAlive happened; used by the goroutine that has set keepAliveIsDue
+	keptAliveAt    time.Time // the time of the latest keepAlive, or else of the first dial; used by the goroutine that has set keepAliveIsDue
 
 	workarounds workarounds.Conn
 	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, to wake a hanging client
@@ -81,7 +81,7 @@ type conn struct {
 	role         *Role    // this node's role for the current request; used by the reader
 	predatesTerm bool     // this node's role has changed since it accepted the connection; used by the reader
 	isRelayed    bool     // this conn stands for a client that is connected to a follower
-	origin       *origin  // the follower that relays the whole connection; nil if it relays and authorizes a single request, or if !isRelayed
+	origin       *origin  // set only if a follower relays the whole connection, rather than a single request that it has authorized
 	relaying     relaying // used if this node is a follower that relays the requests to the leader
 
 	// reading is held by the reader while it handles a request or ends the connection. Any other goroutine that holds this lock
@@ -90,7 +90,7 @@ type conn struct {
 
 	mu        sync.Mutex
 	changed   sync.Cond         // wakes the reader
-	calls     []*slot           // in the order of the requests
+	calls     []*slot           // the calls in flight, in the order of their requests
 	forwarded int               // number of calls that the broker has not answered
 	weight    int               // sum of the weights of all calls; see windowBytes
 	handling  *slot             // the call whose handler is running; only the reader may use it
@@ -102,7 +102,7 @@ type conn struct {
 	closeErr  error             // why the connection was closed
 	done      chan struct{}     // closed together with the connection
 	broker    *proxy.BrokerConn // nil until a request is forwarded
-	greeting  upstream.Greeting // the broker's greeting on its connection (see shareVersions); zero if the broker runs inside kcoord
+	greeting  upstream.Greeting // the result of the first ApiVersions request to the broker; zero if the broker runs inside kcoord
 	client    clients.Connected // only the reader changes it
 }
 
@@ -121,7 +121,7 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 func (c *conn) runReader() {
 	err := panics.Try(c.serve)
 	c.guard(func() { c.finish(err) })
-	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // the wake-up has caused any error except a panic
+	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // after a wake-up, any error except a panic is only a result of that wake-up
 		err = errWake
 	}
 	c.guard(func() { c.srv.removeConn(c, err) })
@@ -216,7 +216,7 @@ func (c *conn) gather(a *call.API, h *wire.Header, n int) ([]byte, error) {
 	return b, nil
 }
 
-// own passes a request to its handler.
+// own reads a request of n bytes that kcoord handles itself, and passes it to its handler.
 func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 	b, err := c.gather(a, h, n)
 	if err != nil {
@@ -304,7 +304,7 @@ const (
 	// limit, Linux keeps up to 4 MiB for a client that stops reading, and a cgroup counts that memory.
 	maxUnsent = 128 << 10
 	// kernelsLimit is the value that turns off maxUnsent, so that the kernel's own limit applies. It is used for writes that have
-	// a deadline. More responses then fit into the socket, so the write need not wait for the client.
+	// a deadline: more responses then fit into the socket, so these writes need not wait for the client.
 	kernelsLimit = 0
 )
 
@@ -340,7 +340,7 @@ func (c *conn) closeError() error {
 func (c *conn) finish(err error) {
 	defer c.loseWrites()
 	if errors.Is(err, panics.ErrRecovered) {
-		c.close(err) // the current call may never get a response
+		c.close(err) // after a panic, the current call may never get a response, so do not wait for it
 	}
 	c.reading.Lock()
 	defer c.reading.Unlock()

@@ -34,7 +34,8 @@ type Coordinator interface {
 	// Owners says for each question whether kcoord or the broker owns the group or transactional id. It may wait for the broker,
 	// or for a change of the owner.
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
-	// Cluster sends requests with kcoord's account. It returns nil if the broker cannot own any group or transactional id.
+	// Cluster returns a client that sends requests with kcoord's account. It returns nil if the broker cannot own any group or
+	// transactional id.
 	Cluster() cluster.Brokers
 	call.Giver
 }
@@ -209,8 +210,9 @@ func (c *conn) confirmCoordinator(name entity.Name) error {
 	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
 }
 
-// openWitnesses returns a client with which kcoord asks all brokers to confirm a coordinator. A follower needs this separate
-// client, because it has no coordinator.Node whose client it could use. Shutdown closes the client.
+// openWitnesses returns a client that sends requests to the brokers with kcoord's account. A follower uses it to have the brokers
+// confirm a coordinator, because a follower has no coordinator.Node whose client it could use. The firstbatch.Guard of every node
+// uses it too. Shutdown closes the client.
 func (s *Server) openWitnesses() (*cluster.Client, error) {
 	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
 	if err != nil {
@@ -247,7 +249,7 @@ func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownershi
 	switch {
 	case key == kmsg.FindCoordinator: // the broker's answer sends the client to the coordinator, which knows the id if it exists
 		return ownership.Broker
-	case kind == entity.Txn && key != kmsg.InitProducerID: // kcoord lacks the id, so only a broker can have started the producer
+	case kind == entity.Txn && key != kmsg.InitProducerID: // kcoord does not have the id, so only a broker can have initialized the producer
 		return ownership.Broker
 	case f.IsDenied(): // the client lacks the right, so kcoord's own checks will refuse it
 		return ownership.Kcoord
@@ -297,9 +299,10 @@ func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Resp
 	return resp, nil
 }
 
-// isForBrokerItself reports whether another node of the quorum has sent the current request to the broker behind this sidecar.
-// Nodes prove themselves with a key: see package nodekey. A connection without a key is an ordinary client, whatever its client
-// id. A connection with an unknown key is refused, because its sender would mistake kcoord's answers for the broker's.
+// isForBrokerItself reports whether the current request comes from another node of the quorum, and is meant for the broker behind
+// this sidecar. Nodes identify themselves with a key: see package nodekey. A connection without a key is an ordinary client,
+// whatever its client id. A connection with an unknown key is refused, because its sender would mistake kcoord's answers for the
+// broker's.
 func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
 	if c.clientID != cluster.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {
 		return false, nil

@@ -58,8 +58,8 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 }
 
 // mayRefuse reports whether a port may refuse connections while its broker is dead. A gateway's own port stays open, because
-// clients also reach the coordinator there. For the same reason, the port of a sidecar without a quorum stays open. The exception
-// is a sidecar that shares its port with its broker, because the broker may need that port at its next start.
+// clients also reach the coordinator there. For the same reason, the port of a sidecar without a quorum stays open. But a sidecar
+// that shares its port with its broker must free that port, because the broker may need it at its next start.
 func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0

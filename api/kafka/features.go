@@ -44,8 +44,9 @@ func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
 // isOwnFeature reports whether kcoord, rather than the broker, decides a feature's level. It applies only when clients see
 // kcoord's own features.
 //
-// kcoord decides all features, with two exceptions. The broker decides the features of share groups and streams groups, unless it
-// is embedded. It also decides those features of KRaft that it announces. An embedded broker announces none.
+// kcoord decides all features, with two exceptions. The broker decides the features of share groups and streams groups, unless
+// the broker is embedded. The broker also decides each KRaft feature that it announces. An embedded broker announces no KRaft
+// features.
 func (a *announcement) isOwnFeature(f metadataversion.Feature) bool {
 	switch f {
 	case metadataversion.ShareVersion, metadataversion.StreamsVersion:

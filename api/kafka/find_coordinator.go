@@ -49,7 +49,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	var passed map[string]call.Part
 	var own []string
 	isProbe := c.clientID == upstream.ProbeID && slices.Equal(req.CoordinatorKeys, []string{upstream.ProbeID})
-	if !isProbe { // a probe skips the broker, where a lookup needs a right and could create an internal topic
+	if !isProbe { // kcoord's test of its own port skips the broker, where a lookup needs a right and could create an internal topic
 		passed = c.passKeys(k, req)
 		own = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
 	}
@@ -227,8 +227,9 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 }
 
 // agreeWithDataBrokers wraps locate so that it names the same coordinator as the data brokers, which are the brokers without a
-// sidecar. If the answers differed, a producer could alternate between two coordinators, and would be fenced. The wrapper falls
-// back to locate if the broker names no coordinator for a key, or names a broker without a sidecar.
+// sidecar. If the answers differed, a producer could alternate between two coordinators, and would be fenced. The wrapper returns
+// the coordinator that the client's broker names for a key. It falls back to locate if that broker names no coordinator, or names
+// a data broker.
 func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
 	if c.srv.o.Quorum == nil || !c.srv.hasDataBrokers() || len(keys) == 0 {
 		return locate
@@ -248,9 +249,9 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 	}
 }
 
-// belongsElsewhere reports whether the client should send the current request to another coordinator broker, because that one
+// belongsElsewhere reports whether the client should send the current request to another coordinator broker: the broker that
 // leads the partition of the group or transactional id. kcoord could serve the request here too. But a broker that has given up
-// its partitions may stop next, so clients must leave it.
+// its partitions may be about to stop, so clients must leave it.
 func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if c.srv.o.Quorum == nil || c.handling == nil || !c.srv.hasDataBrokers() {
 		return false
@@ -260,7 +261,7 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
-	if c.origin == nil && isRead(a.Key) { // the leader's own broker lists all groups and ids, so tools send it their reads
+	if c.origin == nil && isRead(a.Key) { // the quorum leader's broker lists all groups and ids, so tools also send their read requests there
 		return false
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
@@ -275,15 +276,15 @@ func isRead(key kmsg.Key) bool {
 	return key == kmsg.DescribeGroups || key == kmsg.ConsumerGroupDescribe || key == kmsg.OffsetFetch || key == kmsg.DescribeTransactions
 }
 
-// ownAddress returns the address of kcoord's own port, under the id of a broker.
+// ownAddress returns the address of kcoord's own port, paired with the given broker id.
 func (c *conn) ownAddress(id int32) (nodeAddress, bool) {
 	host, port, err := net.SplitHostPort(cmp.Or(c.port.listener.Advertised, c.nc.LocalAddr().String()))
 	n, err2 := strconv.ParseInt(port, 10, 32)
 	return nodeAddress{id, host, int32(n)}, err == nil && err2 == nil
 }
 
-// gatewayAddress returns the address of a broker's port. The port of a dead broker refuses clients, so kcoord's own port
-// takes its place.
+// gatewayAddress returns the address of the gateway's port for a broker. That port refuses clients while the broker is dead. So a
+// client at the gateway's own port gets the address of that own port instead if the broker is down.
 func (c *conn) gatewayAddress(id int32, isUp bool) nodeAddress {
 	if at, ok := c.ownAddress(id); ok && !isUp && c.port.node < 0 {
 		return at

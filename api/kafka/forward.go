@@ -299,7 +299,8 @@ func (c *conn) BrokerLost(err error) {
 
 // outlivesBroker reports whether the client's connection stays open when its idle connection to the broker ends. That is possible
 // only at a gateway's own port, where the next request can go to another broker. But kcoord cannot repeat the client's SASL login
-// at that broker. So a client with a login must reconnect if kcoord needs the broker to check the client's rights.
+// at the new broker, and needs that login to check the client's rights. So a SASL client stays connected only if kcoord does not
+// check its rights.
 func (c *conn) outlivesBroker() bool {
 	return c.isAtOwnPort() && (c.session == nil || c.session.IsAuthenticated() && !c.Authorizes())
 }

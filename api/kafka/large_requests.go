@@ -65,8 +65,8 @@ type largeLogins struct {
 }
 
 // add reports whether the shared budget has room for c's frame of n bytes. If the budget is exceeded, add closes the connection
-// with the largest frame, which may be c. If it refused the newest frame instead, a few attackers could use up the budget, and
-// lock out all clients whose SASL tokens are long.
+// with the largest frame, which may be c. Refusing the newest frame instead would let a few attackers use up the budget, and lock
+// out all clients whose SASL tokens are long.
 func (l *largeLogins) add(c *conn, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,7 +23,7 @@ type Listener struct {
 	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
 	// MayTakePort is nil unless a sidecar shares its port with its broker. It reports whether the sidecar may listen on the port
-	// now. That requires that the broker listens at the address to which Dial connects, and that the sidecar's listener is as
+	// now. For that, the broker must be listening at the address to which Dial connects, and the sidecar's listener must be as
 	// strict as the broker's. The sidecar leaves the port free while the broker is down, because the broker may need it at its
 	// next start.
 	MayTakePort func() bool

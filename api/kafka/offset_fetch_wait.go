@@ -164,9 +164,9 @@ func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, we
 	}
 }
 
-// requeueCode returns the partition error that makes librdkafka fetch the offsets again, or 0 if this version has none.
-// librdkafka does not repeat a request that it sent before its assignment changed. It asks again only for partitions with
-// STALE_MEMBER_EPOCH, and drops partitions with other errors.
+// requeueCode returns the partition error that makes librdkafka fetch the offsets again, or 0 if this version has none. The error
+// matters if the consumer's assignment has changed since it sent the request. librdkafka then does not repeat the request. It
+// asks again only for partitions with STALE_MEMBER_EPOCH, and drops partitions with other errors.
 func (f waitingFetch) requeueCode() int16 {
 	if f.Version < fetchWithEpoch {
 		return 0

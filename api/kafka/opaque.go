@@ -138,8 +138,8 @@ func (c *conn) forwardEnvelope(a *call.API, h *wire.Header, n int) error {
 	return c.handle(k, refuseEnvelope, nil, n, 0)
 }
 
-// refuseEnvelope answers an Envelope with an error. If kcoord closed the connection instead, the broker would repeat the request
-// ahead of all others.
+// refuseEnvelope answers an Envelope with an error. If kcoord closed the connection instead, the sending broker would keep
+// retrying the request, and its other requests would wait behind it.
 func refuseEnvelope(k *call.Call, _ []byte) error {
 	k.CountError(kerr.InvalidRequest.Code)
 	k.CompleteWith(&kmsg.EnvelopeResponse{ErrorCode: kerr.InvalidRequest.Code})

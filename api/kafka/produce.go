@@ -75,7 +75,7 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if err != nil {
 		return err
 	}
-	defer func() { p.End(silent) }() // does nothing if the forwarded call has taken over reporting the end
+	defer func() { p.End(silent) }() // does nothing if the call for the forwarded request will report the end of the Produce
 	if !p.IsRefused() {
 		if err := c.forward(a, h, n, silent, p); err != nil {
 			return err

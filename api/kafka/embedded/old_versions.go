@@ -10,7 +10,7 @@ func (b *Broker) acceptOldVersions() {
 		if m.Version == 0 && len(m.Topics) == 0 { // version 0 has no null, so an empty list means all topics
 			m.Topics = nil
 		}
-		if m.Version < 4 { // these versions lack the field, and always allow the creation
+		if m.Version < 4 { // these versions lack AllowAutoTopicCreation, and always allow creating topics
 			m.AllowAutoTopicCreation = true
 		}
 		return nil, nil, false

@@ -105,7 +105,7 @@ func (a *ACL) covers(op kmsg.ACLOperation) bool {
 	}
 }
 
-// rights returns the rights that the ACL decides.
+// rights returns the rights that the ACL grants or denies.
 func (a *ACL) rights() (all []right) {
 	for _, op := range operations[a.resource] {
 		if a.covers(op) {

@@ -27,7 +27,7 @@ type Client struct {
 type Limits struct {
 	set        *Set
 	addr, via  netip.Addr
-	principals []string       // the client's principal, or the possible ones if isUnnamed
+	principals []string       // the client's principal; if isUnnamed, the candidates from the ACLs
 	causes     map[right]*ACL // for each right that the client lacks on some resource, a responsible ACL
 
 	isUnnamed       bool // the broker does not name the client's principal
@@ -76,7 +76,7 @@ func (s *Set) askAs(c Client) (*Limits, error) {
 	return nil, fmt.Errorf("%w: %w", ErrUnknown, s.unknown)
 }
 
-// ErrUnknown is wrapped by the error for a client whose ACLs cannot be read.
+// ErrUnknown means that kcoord refuses a client because the ACLs cannot be read. Errors wrap it.
 var ErrUnknown = errors.New("an ACL may refuse the client at its address")
 
 func ipOf(addr net.Addr) netip.Addr {
@@ -97,8 +97,8 @@ func (l *Limits) addCauses(principal string) {
 	}
 }
 
-// probes lists the rights with which kcoord tests for a super user. A grant that is newer than kcoord's copy of the ACLs would
-// make the test pass wrongly. So the right on the cluster comes first, because such a grant is least likely for it.
+// probes lists the rights with which kcoord tests for a super user. An ordinary user would pass the test if the right was granted
+// after kcoord read the ACLs. That is least likely for the right on the cluster, so this right comes first.
 var probes = []struct {
 	right
 	probe access.Right
@@ -172,8 +172,8 @@ func (l *Limits) onName(n need, name string) *ACL {
 	return nil
 }
 
-// onAll checks a need whose response may list resources that the request does not name. If the broker could list a resource that
-// the client must not see, onAll returns the responsible ACL. Otherwise it returns nil.
+// onAll checks a right for a request whose response may list resources that the request does not name. If the broker could list a
+// resource that the client must not see, onAll returns the responsible ACL. Otherwise it returns nil.
 func (l *Limits) onAll(n need) *ACL {
 	for _, principal := range l.principals {
 		if cause := l.gains(principal, n); cause != nil {

@@ -179,8 +179,8 @@ func (s *Set) matching(principal string, r right, name string) iter.Seq[*ACL] {
 }
 
 // decide reports whether the ACLs give a right to a client at an address: at least one ACL must grant it, and none may deny it.
-// The broker sees kcoord's address instead, so it may allow what decide refuses. In that case, cause is the ACL whose host makes
-// the difference. If cause is nil, the broker's decision is right for this client.
+// The broker sees kcoord's address instead, so it may allow a request that decide refuses. In that case, cause is the ACL whose
+// host makes the difference. If cause is nil, kcoord can leave the decision to the broker.
 func (s *Set) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
 	var denial, grantElsewhere *ACL
 	for a := range s.matching(principal, r, name) {

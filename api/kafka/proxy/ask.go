@@ -11,7 +11,7 @@ import (
 )
 
 // Exchange sends kcoord's own requests over a client's connection to the broker. These requests carry the client id and the
-// correlation id of the client's current request. No forwarded request may be in flight meanwhile.
+// correlation id of the header that was passed to BrokerConn.Exchange. No forwarded request may be in flight meanwhile.
 type Exchange struct {
 	b             *BrokerConn
 	format        *kmsg.RequestFormatter
@@ -21,7 +21,7 @@ type Exchange struct {
 // responseHead is the start of a response.
 type responseHead struct{ size, correlationID int32 }
 
-// Exchange returns an Exchange for the client's request with the header h.
+// Exchange returns an Exchange whose requests have the client id and the correlation id of the header h.
 func (b *BrokerConn) Exchange(h *wire.Header) Exchange {
 	return Exchange{b, kmsg.NewRequestFormatter(kmsg.FormatterClientID(string(h.ClientID))), h.CorrelationID}
 }

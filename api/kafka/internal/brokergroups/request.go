@@ -50,8 +50,8 @@ func (r request) handle() {
 }
 
 // failsTrial sends the broker a trial request from a member that does not exist, to learn whether the real join would be refused.
-// The broker checks the client's rights, its topics and the feature before it refuses the unknown member. If one of these checks
-// fails, failsTrial completes the call and returns true.
+// Before the broker refuses the unknown member, it checks the client's rights, the topics, and whether the type of group is
+// enabled. If one of these checks fails, failsTrial completes the call and returns true.
 func (r request) failsTrial() bool {
 	if r.trial == nil {
 		return false
@@ -69,8 +69,9 @@ func (r request) failsTrial() bool {
 	return false
 }
 
-// pass returns false if kcoord owns the group. Otherwise it completes the call and returns true. It passes the request to the
-// broker, unless the owner is unknown. If claims is set, the broker becomes the owner of a new group.
+// pass forwards the request if the broker owns the group, and fails it if the owner is unknown. In both cases it completes the
+// call and returns true. It returns false if kcoord owns the group. If claims is set, the broker becomes the owner of a new
+// group.
 func (r request) pass(claims bool) bool { return r.passOrUndo(claims, func() {}) }
 
 // passOrUndo is like pass. If the broker refuses the request, it calls undo before the client gets the refusal.
@@ -91,8 +92,9 @@ func (r request) passOrUndo(claims bool, undo func()) bool {
 
 func (r request) forward() (kmsg.Response, error) { return r.k.ForwardAsIs(r.req) }
 
-// forwardWhenReady forwards the request, and waits while the broker's coordinator starts. The broker creates __consumer_offsets
-// only when it gets a FindCoordinator request. It may never have got one, because kcoord answers FindCoordinator for new groups.
+// forwardWhenReady forwards the request, and retries while the broker's coordinator starts. The broker creates __consumer_offsets
+// only when it gets a FindCoordinator request. The broker may not have seen such a request yet, because kcoord answers
+// FindCoordinator for new groups.
 func (r request) forwardWhenReady() (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
@@ -127,7 +129,7 @@ func (r request) askAboutOwnName() {
 		r.failWith(err)
 	case !r.status(resp).lacksCoordinator():
 		r.k.CompleteWith(resp)
-	case r.k.Conn.IsFollower(): // a follower without a leader takes all groups for kcoord's, so "not found" may be wrong
+	case r.k.Conn.IsFollower(): // a follower without a leader assumes that kcoord owns all groups, so "not found" may be wrong
 		r.failWith(coordinator.ErrNotCoordinator)
 	default:
 		r.fail(r.kind.notFound(r.group))

@@ -19,7 +19,7 @@ type API struct {
 	Pipelined bool
 	// SurvivesTake matters if kcoord takes over a group while the broker is still handling a forwarded request for it. With this
 	// flag, kcoord then handles the request itself. Without it, kcoord answers NOT_COORDINATOR, which makes clients back off. The
-	// flag is set for all APIs that the members of a stable classic group use.
+	// flag is set for the APIs that keep a stable classic group running: Heartbeat, OffsetCommit and OffsetFetch.
 	SurvivesTake bool
 	// IsForCoordinator: clients send the request to the coordinator of its group or transactional id.
 	IsForCoordinator bool

@@ -36,7 +36,7 @@ func (k *Call) CompleteTxn(resp txn.Response, err error) {
 // Guard runs the work of a reply callback, and closes the connection if it panics. Otherwise the panic would reach the
 // shard that delivers the reply, and end the process.
 func (k *Call) Guard(work func()) {
-	conn := k.Conn // after work, another request may use the call
+	conn := k.Conn // read it now, because another request may reuse the call once work has completed it
 	if err := panics.Catch(work); err != nil {
 		conn.Abort(err)
 	}

@@ -53,7 +53,7 @@ type ConsumerHeartbeat struct {
 	Groups   Groups // the coordinator to which the request was sent
 }
 
-// CompleteWith completes a call with a response for which the coordinator is not needed.
+// CompleteWith completes a call with a ready-made response, without asking the coordinator.
 func (k *Call) CompleteWith(resp kmsg.Response) { k.Complete(resp, nil) }
 
 // Reset prepares a call for another request.

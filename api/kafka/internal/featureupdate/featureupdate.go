@@ -91,12 +91,12 @@ func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*
 	result := resp.(*kmsg.UpdateFeaturesResponse)
 	if code, _ := errorOf(result); code != 0 {
 		if isRefusal(code) {
-			_, _ = h.Guard.Do(ctx, features.Call{Step: features.Cancel, Request: r, Timeout: until(90)}) // if this fails, the pending request times out
+			_, _ = h.Guard.Do(ctx, features.Call{Step: features.Cancel, Request: r, Timeout: until(90)}) // if this fails, the request that the Guard has stored expires later
 		}
 		return failAll(result), nil
 	}
 
-	// Ignore the error. If this call fails, the quorum's next leader performs the step features.Follow.
+	// Ignore the error. If this call fails, the quorum's next leader updates kcoord's records to match the cluster's new levels.
 	refusal, _ := h.Guard.Do(ctx, features.Call{Step: features.Follow, Request: r, Timeout: until(85)})
 	ctx, cancel := context.WithTimeout(ctx, min(until(90), maxShowWait))
 	defer cancel()

@@ -53,8 +53,9 @@ type Write struct {
 // Codes maps partitions to error codes.
 type Codes = map[entity.TopicPartition]int16
 
-// Ask asks a broker whether some partitions know a producer. In the result, the code 0 means yes, UNKNOWN_PRODUCER_ID means no,
-// and a missing partition means that there was no answer. See FindProducer in package cluster.
+// Ask asks a broker whether some partitions know a producer. In the result, the code 0 means yes, and UNKNOWN_PRODUCER_ID means
+// no. NOT_LEADER_OR_FOLLOWER means that the broker does not lead the partition. A partition is missing if there was no answer for
+// it. See FindProducer in package cluster.
 type Ask func(ctx context.Context, broker int32, producerID int64, partitions []entity.TopicPartition) Codes
 
 // Guard refuses or delays the batches that would overtake a producer's first batch. One Guard serves all connections of a node.

@@ -1,8 +1,8 @@
 // Package groupconfig caches per-group settings. The broker stores these settings, and operators change them with kafka-configs.
 //
-// Heartbeats drive the cache, so idle groups cost the broker nothing. A heartbeat that finds old settings uses them, and queues
-// its group for a refresh. It waits for the broker only if the member joins, if the settings were never read, or if a client has
-// just changed them through kcoord. One goroutine sends all requests, one after the other.
+// Heartbeats drive the cache, so idle groups cost the broker nothing. A heartbeat that finds expired settings still uses them,
+// and queues its group for a refresh. It waits for the broker only if the member joins, if the settings were never read, or if a
+// client has just changed them through kcoord. One goroutine sends all requests, one after the other.
 package groupconfig
 
 import (

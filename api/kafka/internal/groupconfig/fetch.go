@@ -17,7 +17,8 @@ type Broker interface {
 	Close()
 }
 
-// These constants limit the background refreshes to 1,000 groups a second. The limit does not apply if a heartbeat is waiting.
+// These constants limit the background refreshes to 1,000 groups a second. Groups with a waiting heartbeat are read without a
+// pause.
 const (
 	batchSize  = 250
 	batchPause = 250 * time.Millisecond

@@ -40,7 +40,7 @@ func parse(configs []kmsg.DescribeConfigsResponseResourceConfig) (own overrides)
 	return own
 }
 
-// bounds contains the settings of groups without overrides, and the limits of overrides.
+// bounds contains the default settings of groups, and the lowest and highest values that an override may have.
 type bounds struct{ defaults, least, most group.ConsumerSettings }
 
 // apply returns all settings of a group. As in Kafka, a value beyond its limit is replaced by the limit.

@@ -138,7 +138,7 @@ func consumerHeartbeatResponse(k *call.Call, resp group.Response, err error) kms
 	return &reply.ConsumerGroupHeartbeatResponse
 }
 
-// consumerError returns the code and the message for an error that has kept the group from answering a heartbeat.
+// consumerError returns the code and the message of the response to a heartbeat that has failed with err.
 func consumerError(err error) (code int16, message *string) {
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion):

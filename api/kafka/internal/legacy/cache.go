@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// cacheBytes limits the caches of all connections together.
+	// cacheBytes limits the total memory of all connections' caches.
 	cacheBytes = 128 << 20
 	// entryBytes is the memory of a cache entry without its topic name and its batches.
 	entryBytes = 256

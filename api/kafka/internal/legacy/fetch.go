@@ -78,7 +78,7 @@ func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 		}
 		next, wait = behind(order), 0
 		if len(next) == 0 && f.hasNoNews() && time.Now().Before(deadline) {
-			next, wait = order, time.Until(deadline) // wait for records, or the client would poll in a busy loop if the log ends with a marker
+			next, wait = order, time.Until(deadline) // wait for records; otherwise a marker at the end of the log would make the client poll in a busy loop
 		}
 	}
 	return f.response(), nil //nolint:nilerr // without more memory, the client gets the messages so far
@@ -162,8 +162,8 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 	return progressed, outgrown
 }
 
-// maxGrowth is the factor by which the conversion to message sets may enlarge the broker's response. Only compressed records can
-// grow more: see errOutgrown.
+// maxGrowth is the largest factor by which the conversion to message sets is expected to enlarge the broker's response. Only
+// compressed records can grow more: see errOutgrown.
 const maxGrowth = 5
 
 func (f *fetch) request(partitions []*fetchPartition, wait time.Duration, minLimit int) *kmsg.FetchRequest {

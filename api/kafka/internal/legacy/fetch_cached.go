@@ -150,8 +150,10 @@ func (f *fetch) confirm(p *fetchPartition, e *cacheEntry, result *kmsg.FetchResp
 	return false
 }
 
-// keep caches the batches in records that the client has not read yet: the batch that contains the offset from, and the complete
-// batches after it. It caches nothing if they need half of cacheBytes or more, or if they are only a small part of records.
+// keep caches the batches that the client has not read yet. The argument records has the broker's batches, and from is the
+// client's next offset. keep stores the batch that contains this offset, and the complete batches after it.
+//
+// It caches nothing if these batches need half of cacheBytes or more, or if they are only a small part of the broker's data.
 // Fetching a small part again costs less than validating the cache entry and sending a separate response.
 func (f *fetch) keep(p *fetchPartition, records []byte, from int64) {
 	if !f.usesCache() || len(records) == 0 || p.result.ErrorCode != 0 {

@@ -44,7 +44,7 @@ type Request struct {
 	Current int16 // the first version of the API that Kafka 4 serves
 	Broker  Broker
 	Rights  access.Authorizer // nil: authorization is off
-	Cache   *Cache            // of the client's connection; nil: a batch is fetched again for each response
+	Cache   *Cache            // the cache of the client's connection; if nil, a batch is fetched again for each response
 	// Abort closes the connection of a client that reads its response slowly while others wait for memory. It may be nil.
 	Abort func()
 	// Refused is called for each partition whose records cannot be converted, with the code that the client gets.

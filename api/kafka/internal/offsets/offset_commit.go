@@ -86,7 +86,7 @@ func (k *offsetCall) removeRefusedTopics() {
 	for i := range m.request.Topics {
 		t := m.request.Topics[i]
 		known, errorCode := m.knownTopics[i], lookupCode
-		if denied[t.Topic] && (known != nil || k.Version < 10) { // an unknown id has no name to authorize
+		if denied[t.Topic] && (known != nil || k.Version < 10) { // a topic with an unknown id has no name on which to check the right
 			known, errorCode = nil, kerr.TopicAuthorizationFailed.Code
 		}
 		t.Partitions = k.removeUnknownPartitions(&t, known, errorCode)

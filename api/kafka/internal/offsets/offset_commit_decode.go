@@ -21,8 +21,8 @@ type commitMemory struct {
 }
 
 const (
-	// smallRequest limits the decoding memory that a call keeps for its next request, in partitions. Memory for more partitions
-	// goes to a pool that all calls share.
+	// smallRequest is the largest number of partitions for which a call keeps its decoding memory for the next request. Larger
+	// memory goes to a pool that all calls share.
 	smallRequest = 1024
 	// largestReused is the largest number of partitions for which memory is used again. Larger memory is left to the garbage
 	// collector.

@@ -61,7 +61,7 @@ func removeRefusedDeletions(k *call.Call, req *kmsg.OffsetDeleteRequest) (failur
 		names = append(names, t.Topic)
 	}
 	denied := k.Denied(access.TopicRead, names...)
-	// These requests are rare, so the broker is always asked.
+	// Always ask the broker instead of trusting the cached metadata. That costs little, because these requests are rare.
 	err := view.Ask(k.Conn.Context(), names, nil)
 	topics := req.Topics[:0]
 	for _, t := range req.Topics {

@@ -188,7 +188,7 @@ func (k *offsetCall) fetchByNames(groups []kmsg.OffsetFetchRequestGroup) ([]kmsg
 	}
 	unknown := map[string][]kmsg.OffsetFetchResponseGroupTopic{}
 	for i, g := range groups {
-		groups[i].Topics = g.Topics[:0:0] // stays nil for all topics
+		groups[i].Topics = g.Topics[:0:0] // keeps nil as nil, because nil asks for all topics
 		for _, t := range g.Topics {
 			if known := lookup.ByID[t.TopicID]; known != nil {
 				t.Topic = known.Name

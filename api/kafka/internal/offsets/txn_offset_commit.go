@@ -132,7 +132,7 @@ func removeRefusedTxnTopics(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (fai
 		if err != nil {
 			missing = call.Code(err)
 		}
-		if denied[t.Topic] && (known != nil || k.Version < 6) { // an unknown id has no name to authorize
+		if denied[t.Topic] && (known != nil || k.Version < 6) { // a topic with an unknown id has no name on which to check the right
 			known, missing = nil, kerr.TopicAuthorizationFailed.Code
 		}
 		// As in Kafka, the response contains an unknown topic even if the request lists no partitions for it.

@@ -155,7 +155,7 @@ func fencedPartitions(resp any) (fenced []*kmsg.TxnOffsetCommitResponseTopicPart
 
 func forwardInBrokersTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, pass txn.Pass, check func() error) (kmsg.Response, error) {
 	if k.Version > lastWithoutAdding && k.BrokerVersion() <= lastWithoutAdding {
-		return nil, kerr.UnsupportedVersion // nobody would add the partition, so the offsets would stay pending
+		return nil, kerr.UnsupportedVersion // the broker would not add the group to the transaction, so the offsets would stay pending
 	}
 	pass.ReportsEnd = pass.Action == txn.ActCommitOffsets
 	var refused error

@@ -58,7 +58,8 @@ type Topics interface {
 type Job struct {
 	Group    string
 	Patterns []string
-	// IsNew means that a member has just subscribed. It may have created its topics a moment ago.
+	// IsNew means that a member has just subscribed. The job then refreshes the catalog first, because the member may have
+	// created its topics a moment ago.
 	IsNew bool
 	// Denied returns the names that the member may not describe. It is nil if the member may describe all topics.
 	Denied func(names []string) (map[string]bool, error)
@@ -83,7 +84,7 @@ type Resolver struct {
 // queue contains the jobs that have the same time limit.
 type queue struct {
 	limit   time.Duration    // for each expression
-	running chan struct{}    // has an element for each job that takes turns
+	running chan struct{}    // has an element for each running job
 	jobs    map[key]struct{} // guarded by Resolver.mu
 }
 
@@ -123,7 +124,7 @@ func (r *Resolver) start(q *queue, k key, j Job) {
 			return err
 		})
 		r.mu.Lock()
-		delete(q.jobs, k) // before the group learns of the result, because it may then ask for the next job
+		delete(q.jobs, k) // delete the job before the group gets the result, because the group may then ask for the next job
 		r.mu.Unlock()
 		if errors.Is(err, errTooMany) || err == nil && len(result.TooSlow) > 0 {
 			r.log.Warn().Err(cmp.Or(err, errTooSlow)).Str("group", j.Group).

@@ -57,7 +57,7 @@ func (s *stack) run(yield func(error) bool) {
 	}
 }
 
-// take returns the stack that was used last, or nil.
+// take removes the most recently used idle stack from the pool and returns it. It returns nil if no stack is idle.
 func (p *Pool) take() (s *stack) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,7 +91,7 @@ func (p *Pool) freeIdle() {
 	}
 }
 
-// Close frees the unused stacks, and the others when their work ends.
+// Close frees the unused stacks. Each stack that is still in use is freed when its work ends.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.isClosed = true

@@ -22,7 +22,7 @@ func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call
 	id, epoch, isAccepted := producerIn(p.Resp)
 	if passage.AwaitsUse && isAccepted {
 		pass.Action = txn.ActUsed
-		_, _ = k.AwaitTxn(pass) // if this fails, the next transaction reports that the producer id is in use
+		_, _ = k.AwaitTxn(pass) // if this fails, the shard learns from the next transaction that the producer id is in use
 	}
 	if passage.AwaitsMove && isAccepted && *id >= 0 {
 		pass.Action, pass.Issued = txn.ActMove, txn.Producer{ID: txn.ProducerID(*id), Epoch: txn.Epoch(*epoch)}
@@ -107,9 +107,9 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstre
 	}, func(t *batchedResult) string { return t.TransactionalID })
 }
 
-// answerForMove checks one transaction of an AddPartitionsToTxn, and returns nil if kcoord may forward it to the broker, which
-// owns the transactional id. If a change of the id's owner decides the outcome, it returns kcoord's own answer instead. Brokers
-// send such requests for a Produce that kcoord has not seen.
+// answerForMove checks one transaction of a broker's AddPartitionsToTxn. Brokers send this request for a Produce that kcoord has
+// not seen. The broker owns the transactional id, so the result is normally nil, and kcoord forwards the transaction. But if a
+// change of the id's owner decides the outcome, answerForMove returns kcoord's own answer.
 func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batchedResult {
 	pass := txn.PassOf(txn.AddPartitions{AddPartitionsToTxnRequestTransaction: t, Broker: true})
 	if errors.Is(lookup.Err, kerr.TopicAuthorizationFailed) {

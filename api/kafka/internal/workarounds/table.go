@@ -32,7 +32,7 @@ const (
 // Row describes a workaround.
 type Row struct {
 	Name    Name
-	Library string // with its tested version
+	Library string // the client library and its tested version
 	Fault   string
 	Action  string
 	Test    string // the folder and name of a test that fails without the workaround

@@ -102,8 +102,8 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	}
 	ch.cluster = cluster
 	maps.DeleteFunc(ch.wokenAt, func(_ uint64, at time.Time) bool { return now.Sub(at) >= repeatPeriod })
-	// After a node has left, wait before waking unused connections, because the producers need time to connect elsewhere. Also
-	// wake them while this node has no leader, because it may then not notice that another node has left.
+	// After a node has left, wait before waking unused connections, because the producers need time to connect elsewhere. While
+	// this node has no leader, wake unused connections in every round, because it may not notice that another node has left.
 	isDepartureDue := ch.needsRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
 		ch.needsRound = false
