@@ -18,7 +18,7 @@ import (
 
 // Broker asks the brokers which partitions exist, where their logs start and end, and which transactions are open in them.
 type Broker struct {
-	// SkipAges turns off the lag in seconds, and the reads of records for it. Set it before the first use.
+	// SkipAges turns off the lag in seconds, so that kcoord reads no records to compute it. Set it before the first use.
 	SkipAges bool
 
 	raw *kgo.Client
@@ -33,7 +33,7 @@ func NewBroker(options ...kgo.Opt) (*Broker, error) {
 	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.ClientID("kcoord-admin"), kgo.RequestRetries(2), kgo.RetryTimeout(topicinfo.Timeout),
 		kgo.MetadataMinAge(100 * time.Millisecond), // operators ask for topics that they have just created
-		kgo.AlwaysRetryEOF(),                       // a sidecar without its broker closes new connections, and another broker can answer
+		kgo.AlwaysRetryEOF(),                       // a kcoord sidecar whose broker is down closes new connections, so retry at another broker
 	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("admin: a client for the broker: %w", err)

@@ -23,7 +23,8 @@ func (t *transactions) addOpenAtBroker(ctx context.Context, resp *adminpb.ListOp
 	resp.BrokerTransactions, resp.BrokerTotal, resp.BrokerUnknown = open[:min(len(open), limit)], int32(len(open)), errorText(cmp.Or(listErr, err))
 }
 
-// describeOpen describes those of the broker's transactions that are still open, the oldest first. After an error, some are missing.
+// describeOpen describes those of the broker's transactions that are still open, the oldest first. After an error, the result may
+// be incomplete.
 func describeOpen(ctx context.Context, b *topicinfo.Client, ids []string) (open []*adminpb.DescribedTransaction, err error) {
 	if len(ids) == 0 { // without ids, DescribeTxns would describe all of them
 		return nil, nil

@@ -19,7 +19,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// maxRecalled is the largest number of groups in a request for which DescribeGroups also reads their history.
+// maxRecalled limits the reads of the history. If a request names more groups than this, DescribeGroups does not look up their
+// latest rebalances there.
 const maxRecalled = 100
 
 // DescribeGroups describes each group.

@@ -134,7 +134,7 @@ func (r Router) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, 
 		return resp, err
 	}
 	var trailer metadata.MD
-	resp := &emptypb.Empty{} // keeps all fields as unknown ones
+	resp := &emptypb.Empty{} // Empty stores the response as unknown fields, so it is passed on unchanged
 	err = leaderError(route.Leader.Invoke(withCaller(ctx), info.FullMethod, req, resp, grpc.Trailer(&trailer)), &trailer)
 	return resp, err
 }

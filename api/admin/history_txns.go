@@ -15,7 +15,7 @@ const (
 	// maxTxnRecords limits the history records that are read for one transactional id. Even a producer that is refused for a
 	// whole month causes fewer records.
 	maxTxnRecords = 4096
-	// maxTxnEvents limits the events that Of returns.
+	// maxTxnEvents limits the events that txnHistory.Of returns.
 	maxTxnEvents = 256
 	// maxFencesOfID limits the events of one transactional id in the result of Fences, so that one id cannot fill that list.
 	maxFencesOfID = 10
@@ -79,7 +79,7 @@ func (r txnHistory) addDepartures(ctx context.Context, events []txn.Event, conve
 
 // Fences returns the latest fences and refusals of all ids, the latest first.
 func (r txnHistory) Fences(ctx context.Context, limit int, withoutRestarts bool, inMemory []txn.Event) ([]*adminpb.TransactionEvent, error) {
-	q := history.Query{Last: limit + 100} // 100 extra, because some records are dropped below, and a repeated event has several
+	q := history.Query{Last: limit + 100} // 100 extra: some records are dropped below, and a repeated event takes several records
 	if withoutRestarts {
 		q.Kinds = []history.Kind{history.ProducerEvent}
 		inMemory = slices.DeleteFunc(inMemory, func(ev txn.Event) bool { return ev.Rule == txn.RuleInit || ev.Rule == txn.RuleRotated })

@@ -63,8 +63,8 @@ func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.In
 }
 
 // selectDoubts returns the transaction in doubt that a transactional id or a producer id identifies. It fails if the arguments
-// could also mean another transaction. If nothing matches, the result is empty. But without a transactional id, a missing match
-// is an error.
+// could also mean another transaction. If nothing matches, it returns an empty result for a transactional id, and an error for a
+// producer id alone.
 func (t *transactions) selectDoubts(ctx context.Context, id string, producer *int64) ([]coordinator.InDoubt, error) {
 	if id != "" && len(t.storedDoubts(id, producer)) == 0 {
 		return nil, nil

@@ -131,7 +131,7 @@ func (q *reportQueue) update(change func()) {
 // send sends all reports, and returns the result of the moves.
 func (q *reportQueue) send(stream moveStream, draining <-chan struct{}) error {
 	const perResponse = 1000             // stays far below the 4 MiB that gRPC clients accept by default
-	const gather = 20 * time.Millisecond // otherwise each step of each move would have its own response
+	const gather = 20 * time.Millisecond // collects reports, so that not every step of every move needs its own response
 	for {
 		interrupted := waitFor(stream.Context(), draining, q.changed) // even after an interruption, send the results that are queued
 		q.mu.Lock()

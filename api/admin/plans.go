@@ -102,7 +102,7 @@ func (o *offsets) CheckOffsets(ctx context.Context, req *adminpb.CheckOffsetsReq
 // ApplyOffsets makes the changes of a plan.
 func (o *offsets) ApplyOffsets(ctx context.Context, req *adminpb.OffsetsPlan) (*adminpb.ApplyOffsetsResponse, error) {
 	plan := planOf(req)
-	req.Changes = nil // frees their memory before the group needs its own
+	req.Changes = nil // free the request's copy of the changes before the group allocates memory for them
 	applied, err := o.planner.Apply(ctx, plan, authorOf(ctx, req.GetCommand()))
 	message := "changed offsets"
 	switch {

@@ -168,8 +168,8 @@ func (q *quorumService) RemoveVoter(ctx context.Context, req *adminpb.VoterReque
 		default:
 			return status.Errorf(codes.NotFound, "%s is not a voter or an observer: kcoord quorum describe lists the nodes", requestedNode(req))
 		}
-		// Pin the directory id. The node may have joined again with a new disk meanwhile, and a retry must not remove that
-		// member.
+		// Pin the directory id for retries. Before a retry, the node may join again with a new disk, and the retry must not
+		// remove that new member.
 		req = &adminpb.VoterRequest{NodeId: m.Node, DirectoryId: directoryID(m)}
 		resp = &adminpb.VoterResponse{NodeId: m.Node, DirectoryId: directoryID(m), Voters: int32(voters), WasObserver: !isVoter}
 		return q.replica.Remove(context.WithoutCancel(ctx), m.Node, m.Directory)

@@ -18,7 +18,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// A listing of records reads a snapshot, which keeps the log's memory and files from being freed.
+// These constants limit the listings of records. A running listing reads a snapshot, which keeps the log's memory and files from
+// being freed.
 const (
 	maxListing = 8
 	// maxListingPause is how long a listing waits for a client that does not read.
@@ -57,8 +58,8 @@ func (r *records) ListRecords(req *adminpb.ListRecordsRequest, stream adminpb.Re
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// Send blocks while the client does not read. So the log is read on another goroutine, which can release the log when this
-	// node's term as the leader ends.
+	// Send blocks while the client does not read. So another goroutine reads the log. That goroutine can release the log when
+	// this node stops leading, even while Send blocks.
 	pages := make(chan []*adminpb.StoredRecord)
 	var failure error
 	go func() {

@@ -45,7 +45,7 @@ type Coordinator interface {
 // Server is the gRPC server of the admin API, with reflection and health.
 type Server struct {
 	*grpc.Server
-	followers *grpc.Server // serves the same API to other nodes, which name the caller themselves
+	followers *grpc.Server // serves the same API to other nodes, which forward calls together with the caller's identity
 	inProcess *inprocess.Conn
 	reader    *inprocess.Conn
 	health    *health.Server

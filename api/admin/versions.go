@@ -189,7 +189,7 @@ func throttle(send func(*adminpb.PlanProgress)) func(upgrade.Progress) {
 	return func(p upgrade.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressInterval || p.Shards == p.Of {
 			last = now
-			_ = panics.Catch(func() { // the change goes on without this message
+			_ = panics.Catch(func() { // after a panic, the work goes on without this message
 				send(&adminpb.PlanProgress{ShardsDone: int32(p.Shards), Shards: int32(p.Of), Records: p.Records})
 			})
 		}

@@ -21,9 +21,10 @@
 //
 // # Rights of tools
 //
-// DescribeQuorum needs DESCRIBE on the cluster, and UpdateRaftVoter CLUSTER_ACTION. The other requests need ALTER. A tool
-// with SASL logs in as on the first SASL listener, and its certificate gives it no rights. Otherwise the broker sees the
-// subject of its certificate, as on the first listener with mutual TLS.
+// DescribeQuorum needs DESCRIBE on the cluster, and UpdateRaftVoter CLUSTER_ACTION. The other requests need ALTER.
+//
+// A tool that uses SASL logs in as it would on kcoord's first SASL listener, and its certificate gives it no rights. For a tool
+// without SASL, the broker sees the subject of the tool's certificate, as it would on the first listener with mutual TLS.
 //
 // # Differences from Kafka
 //

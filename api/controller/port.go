@@ -117,7 +117,7 @@ func (p *Port) Serve(clusterID string, replica Replica, brokers Brokers) error {
 // isDisconnect reports whether an error only says that a connection has ended or was idle.
 func isDisconnect(err error) bool {
 	op, isNetwork := errors.AsType[*net.OpError](err)
-	hasClosed := errors.Is(err, io.EOF) || errors.Is(err, localuser.ErrUnknown) // a closed socket has no user
+	hasClosed := errors.Is(err, io.EOF) || errors.Is(err, localuser.ErrUnknown) // the kernel cannot identify the user of a closed socket
 	return hasClosed || isNetwork && op.Op != "remote error"                    // a remote error is a TLS alert
 }
 

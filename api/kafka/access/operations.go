@@ -58,8 +58,8 @@ func startCoordinator(b Broker, group string) (isStarting bool, err error) {
 	return err == nil && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code, err
 }
 
-// manyGroups is the smallest number of groups whose rights kcoord first checks with a single DescribeGroups. For fewer groups, it
-// directly sends a test request for each group.
+// manyGroups is the threshold for checking the rights on groups together. For at least this many groups, kcoord first sends one
+// DescribeGroups for all of them. For fewer groups, it directly sends a test request for each group.
 const manyGroups = 4
 
 // grantsByOperations returns an ask function for a probe. For at least manyGroups groups, the function sends one DescribeGroups,

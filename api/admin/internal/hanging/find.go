@@ -157,9 +157,9 @@ func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kad
 	return ids, nil
 }
 
-// removeDue removes a transaction from the map open if kcoord is about to write its marker. That happens when kcoord has stored
-// the marker for a missing partition, and the partition has returned. The result has the value of Txn.MayBeCommit for each
-// remaining transaction.
+// removeDue removes a transaction from the map open if kcoord is about to write its marker. For example, kcoord may have stored
+// the marker while the partition was missing, and the partition has now returned. The result has the value of Txn.MayBeCommit for
+// each remaining transaction.
 func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) map[topicinfo.OpenTxn]bool {
 	node := f.Inspector.Node()
 	if node == nil {

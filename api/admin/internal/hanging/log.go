@@ -23,7 +23,7 @@ const (
 	// txnLogTimeout limits one read of __transaction_state. It is shorter than the timeout of kcoord's commands.
 	txnLogTimeout = 15 * time.Second
 	// txnLogMaxAge is how long reads may continue where the previous one stopped. After that, the topic is read from its start
-	// again, because compaction may have removed a record that ends a transaction before it was read.
+	// again, because compaction may have removed the record that ends a transaction before kcoord read that record.
 	txnLogMaxAge = time.Hour
 )
 

@@ -175,7 +175,7 @@ func OffsetsAtBroker(ctx context.Context, b cluster.Brokers, id string) ([]clust
 	return withoutNegative(g.Offsets), err
 }
 
-// withoutNegative drops the offsets that tools commit for "no offset".
+// withoutNegative drops negative offsets, which tools commit to mean "no offset".
 func withoutNegative(offsets []cluster.Offset) []cluster.Offset {
 	return slices.DeleteFunc(offsets, func(o cluster.Offset) bool { return o.Offset < 0 })
 }

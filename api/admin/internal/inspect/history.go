@@ -47,8 +47,8 @@ func HistoryStatus(ctx context.Context, err error) error {
 	return Status(err)
 }
 
-// Around splits a query into two, before and after a time. A read that reaches its limit drops the oldest events, so a single
-// query could lose the events just before that time.
+// Around splits a query into two: one for the events before a time, and one for the rest. A read that reaches its limit drops the
+// oldest events, so a single query could lose the events just before that time.
 func Around(at time.Time, q history.Query) []history.Query {
 	before, since := q, q
 	before.Until, before.WithCurrent, since.Since = time.UnixMilli(max(at.UnixMilli(), 0)-1), false, at

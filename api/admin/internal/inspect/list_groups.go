@@ -18,7 +18,7 @@ import (
 type Listed struct {
 	group.Listed
 	IsAtBroker bool
-	MovingTo   string // empty unless a move runs
+	MovingTo   string // the group's new owner; empty unless a move is running
 	// Bypass and MirrorProblem come from the status of the mirror, which copies the group's offsets to the broker.
 	Bypass, MirrorProblem string
 }
@@ -26,8 +26,8 @@ type Listed struct {
 // HasMirror reports whether kcoord copies its groups to the broker.
 func (in *Inspector) HasMirror() bool { return in.Brokers() != nil && in.Node().MirrorStats().Enabled }
 
-// Annotator returns a function that sets MovingTo, Bypass and MirrorProblem of a listed group. It reads the running changes of
-// owner only once, so get a new function for each response.
+// Annotator returns a function that sets MovingTo, Bypass and MirrorProblem of a listed group. Annotator looks up the running
+// moves only once, so get a new function for each response.
 func (in *Inspector) Annotator() func(*Listed) {
 	moving, hasMirror := in.Moving(entity.Group), in.HasMirror()
 	return func(l *Listed) {
@@ -81,13 +81,13 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 	defer cancel()
 	all, err := cluster.ListGroups(listCtx, b)
 	list.Err = topicinfo.Explain(err)
-	if err == nil && isForLag { // other lists are for moves, which need rights only on the groups that they move
+	if err == nil && isForLag { // other lists are also used for moves, which need rights only on the groups that they move
 		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
-	// Use the watcher's data only if the list is for the lag. Other lists serve to move groups between kcoord and the broker, so
-	// they need the exact owners. The watcher may be out of date: it may not know yet that kcoord has taken over a group and
-	// deleted it.
+	// Use the watcher's data only if the list is for the lag. Other lists are also used to move groups between kcoord and the
+	// broker, so they need the exact owners. The watcher may be out of date: it may not know yet that kcoord has taken over a
+	// group and deleted it.
 	if isForLag && IsWatching(n) && n.Watcher().Status().Problem == nil {
 		all = list.addWatched(n, all)
 	}

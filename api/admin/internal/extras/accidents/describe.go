@@ -155,7 +155,7 @@ func (p *past) describe(i int) diagnosis.Reset {
 	m := &p.mistakes[i]
 	cause, end := &m.Reverses, p.end()
 	isGone := i == 0 && end != nil
-	if isGone && len(end.Changes) > 0 { // the mistake may be an earlier skip that includes the deletion
+	if isGone && len(end.Changes) > 0 { // the cause is the deletion, even if the mistake began with an earlier skip
 		cause = end
 	}
 	r := diagnosis.Reset{

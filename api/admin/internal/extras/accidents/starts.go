@@ -27,7 +27,7 @@ func (t *Tracker) ForgetOtherStarts(logs lag.Ranges) {
 	maps.DeleteFunc(t.starts, func(p entity.TopicPartition, _ seenStart) bool { return logs[p.Topic] == nil })
 }
 
-// RememberStarts stores the current starts of some logs.
+// RememberStarts stores the current log start offsets of some partitions.
 func (t *Tracker) RememberStarts(logs lag.Ranges) {
 	now := time.Now()
 	t.mu.Lock()
@@ -100,7 +100,7 @@ func mayPassStart(c history.Change) bool {
 // passedStarts returns the log start offsets that a commit has moved the group past. The ranges in logs were read after the
 // commit.
 func (t *Tracker) passedStarts(e *history.Event, logs lag.Ranges) (passed []history.LogStart) {
-	const slack = 2 * time.Second // for the broker's clock, and for the marker of a transaction
+	const slack = 2 * time.Second // allows for the broker's clock, and for the time until a transaction's marker is written
 	heldUntil := e.At.Add(-slack)
 	if e.Source == history.BrokerPoll {
 		heldUntil = e.Since

@@ -32,7 +32,8 @@ import (
 )
 
 const (
-	// interval is the pause between two rounds, unless a backlog of at least maxReads groups waits for a read of their history.
+	// interval is the pause between two rounds. While at least maxReads groups are queued, Run instead pauses for as long as the
+	// last round took, unless a read has failed.
 	interval = 2 * time.Second
 	// maxReads is the number of groups whose history one round reads.
 	maxReads = 200
@@ -98,7 +99,7 @@ func New(brokers Brokers) *Tracker {
 		Name: "kcoord_group_accidents_total", Help: "Accidents of groups, by the kind of their finding.",
 	}, []string{"kind"})
 	for _, kind := range diagnosis.AccidentKinds {
-		t.Counter.WithLabelValues(string(kind)) // an alert needs the value 0 before the first accident
+		t.Counter.WithLabelValues(string(kind)) // export the value 0, so that an alert can see the increase at the first accident
 	}
 	return t
 }
@@ -113,9 +114,9 @@ func (t *Tracker) Run(ctx context.Context) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 		began := time.Now()
-		_ = t.round(ctx, n, func(m *term) error { // the next round tries again
+		_ = t.round(ctx, n, func(m *term) error { // after an error, the next round tries again
 			if t.readQueued(ctx, m, nil) && len(m.queue) >= maxReads {
-				pause = time.Since(began) // work at most half the time, so that an accident of many groups leaves time for clients
+				pause = time.Since(began) // work at most half the time, to leave time for clients after an accident of many groups
 			} else {
 				t.prune(m)
 			}

@@ -41,7 +41,7 @@ func (q Query) continues(earlier Query) bool {
 	if q.pattern() != earlier.pattern() || !q.Until.Equal(earlier.Until) || q.Limit != earlier.Limit || q.Follows != earlier.Follows {
 		return false
 	}
-	const overtaking = 10 * time.Second // concurrent calls arrive in any order
+	const overtaking = 10 * time.Second // how far Since may go back, because concurrent calls arrive in any order
 	advance := q.Since.Sub(earlier.Since)
 	isNextUpdate := q.Follows && -overtaking < advance && advance < maxIdle
 	return advance == 0 || isNextUpdate
@@ -58,7 +58,7 @@ func (q Query) pattern() string {
 type List struct {
 	Entries  []Entry // oldest first
 	Total    int     // the number of entries before Query.Limit is applied
-	Pending  int     // the groups that later calls will read
+	Pending  int     // the number of groups that later calls still have to read
 	Warnings []string
 }
 

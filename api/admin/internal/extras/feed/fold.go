@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// More than maxRepeats similar events of a group are merged into one entry. Its rebalances are always merged.
+	// If a group has more than maxRepeats similar events, they are merged into one entry. A group's rebalances are always merged.
 	maxRepeats = 5
 	// Similar events become one entry if they concern more than maxGroups groups, and each event comes within maxPause of the
 	// previous one.
@@ -28,7 +28,7 @@ type signature struct {
 	standing              history.Standing
 	detail                string
 	principal, user, host string
-	command               int64 // the id of a command for many groups; otherwise 0, so that a loop of commands over single groups forms a series too
+	command               int64 // the id of a command for many groups; 0 for other commands, so that a script's loop over single groups is merged too
 }
 
 func (s signature) maxPause() time.Duration {

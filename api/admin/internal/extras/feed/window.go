@@ -44,7 +44,7 @@ type window struct {
 	brokers inspect.LogRanges
 
 	lock      chan struct{} // guards the fields below; a channel, so that a wait for it can end with a context
-	cursor    int64         // see Node.ChangedGroups
+	cursor    int64         // the cursor for the next call of Node.ChangedGroups
 	groups    map[string]*group
 	queue     []*group // the groups whose history must be read
 	bytes     int      // the memory that the cached events of all groups use
@@ -65,7 +65,7 @@ type reading struct {
 	at        time.Time
 	runs      []*run
 	hasCommit bool   // one of the events is a commit, whose judgement can change
-	warning   string // why runs may lack events
+	warning   string // why the field runs may lack events
 }
 
 func (r *reading) bytes() (n int) {

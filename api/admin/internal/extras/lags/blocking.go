@@ -204,7 +204,7 @@ func (f blockerFinder) nameAtBroker(ctx context.Context, all []*Blocking) error 
 	if len(ids) == 0 {
 		return err
 	}
-	described, _ := f.brokers.DescribeTxns(ctx, ids...) // after an error, only the start is missing
+	described, _ := f.brokers.DescribeTxns(ctx, ids...) // after an error, only the start times are missing
 	for _, l := range listed {
 		for _, b := range unnamed[l.ProducerID] {
 			if inspect.IsOpen(l.TransactionState) {

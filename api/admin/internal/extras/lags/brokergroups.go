@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// A list of the broker's groups is reused for at least minReuse, and for reuseFactor times as long as it took to get. Listing
+	// A list of the broker's groups is reused for reuseFactor times as long as it took to get, but at least for minReuse. Listing
 	// can be slow, because the broker also lists the copies of kcoord's groups, which can be many.
 	minReuse    = 2 * time.Second
 	reuseFactor = 20

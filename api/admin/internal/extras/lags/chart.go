@@ -90,7 +90,7 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 // watch the broker's groups.
 func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition, error) {
 	node := s.Inspector.Node()
-	_ = inspect.SyncWatcher(ctx, node, id, inspect.SyncPatience) // otherwise the chart lacks the latest events
+	_ = inspect.SyncWatcher(ctx, node, id, inspect.SyncPatience) // without this wait, the chart would lack the latest events
 	ctx, cancel := context.WithTimeout(ctx, chartGroupTimeout)
 	defer cancel()
 	g, err := s.Inspector.GroupWithOffsets(ctx, id, inspect.IsWatching(node))

@@ -66,7 +66,7 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 }
 
 // lastingProblem returns the problem with copying a group's offsets to the broker. It returns "" if the problem is so recent that
-// a broker's restart may explain it.
+// a broker's restart may explain it. If a client bypasses kcoord, that problem is returned at once.
 func lastingProblem(s coordinator.MirrorStatus) string {
 	const brokerRestart = 2 * time.Minute
 	if s.Bypass == "" && s.Age < brokerRestart {

@@ -41,7 +41,7 @@ func (s *Service) StartJudge(ctx context.Context) func() Judge {
 	j := Judge{Node: s.Inspector.Node(), Rules: s.Cache.Rules()}
 	var getting sync.WaitGroup
 	getting.Go(func() {
-		_ = panics.Catch(func() { j.Snapshot = s.Cache.Quick(ctx, Source(j.Node, s.Logs)) }) // the groups are then not judged
+		_ = panics.Catch(func() { j.Snapshot = s.Cache.Quick(ctx, Source(j.Node, s.Logs)) }) // after a panic, Snapshot stays nil
 	})
 	return func() Judge {
 		getting.Wait()
@@ -98,8 +98,8 @@ func (j Judge) RefusalsOf(id string) Verdict {
 	return v
 }
 
-// whyMissing says why the snapshot lacks a group. It returns "" if there is nothing to judge. That is the case if the broker
-// still lists a group without members after the confirmed deletion of its offsets.
+// whyMissing says why the snapshot lacks a group. It returns "" if there is nothing to judge: the broker still lists the group,
+// but the group has no members, and the deletion of its offsets is confirmed.
 func (j Judge) whyMissing(l *inspect.Listed) string {
 	switch {
 	case l.MovingTo != "":

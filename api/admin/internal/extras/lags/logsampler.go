@@ -20,13 +20,14 @@ const (
 	// load on the brokers.
 	minLogInterval = time.Second
 	pausePerLog    = time.Millisecond
-	// maxLogInterval is the longest time between two requests for the partitions' offset ranges, even if samples are stored less
-	// often. The extra requests detect lost records: kcoord can be certain of a loss only if it saw the log's start offset
-	// beforehand.
+	// maxLogInterval limits the time between two requests for the partitions' offset ranges, even if samples are stored less
+	// often. With very many partitions, pausePerLog overrides this limit. The extra requests detect lost records: kcoord can be
+	// certain of a loss only if it saw the log's start offset beforehand.
 	maxLogInterval = time.Minute
 	// After a slow scan of all groups, the sampler waits scanRest times as long as the scan took before it scans again.
 	scanRest = 200
-	// maxIdleTopics is how many topics with unchanged offsets get a sample in one round. Each round continues with the next ones.
+	// maxIdleTopics is how many topics with unchanged offsets get a sample in one round. The next round continues with the
+	// remaining topics.
 	maxIdleTopics = 100
 	// The samples of topicsPerStep topics are written together. The sampler pauses for topicsPause between two such writes.
 	topicsPerStep = 100
@@ -62,8 +63,8 @@ func (s *Service) SampleLogs(ctx context.Context) {
 			sampler = logSampler{node: node, logs: s.Logs}
 		}
 		began, partitions := time.Now(), 0
-		_ = panics.Catch(func() { partitions = sampler.round(ctx, began) }) // the next round tries again
-		if len(sampler.topics) == 0 {                                       // the watcher may still be loading
+		_ = panics.Catch(func() { partitions = sampler.round(ctx, began) }) // after a panic, the next round tries again
+		if len(sampler.topics) == 0 {                                       // the watcher may still be loading its groups, so try again soon
 			continue
 		}
 		interval := min(node.SampleSpacing(0), maxLogInterval)

@@ -32,7 +32,7 @@ const (
 func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
 	type candidate struct {
 		id        string
-		readAt    int64 // the order of the reads: -1 if unusual and unread, 0 if unread, and otherwise the time of the last read
+		readAt    int64 // the sort key: the time of the last read; for an unread group, -1 if isUnusual is set and 0 if not
 		isUnusual bool  // the group has had many recent rebalances
 		past      *lag.Past
 	}
@@ -82,7 +82,7 @@ func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late 
 	return pasts, err
 }
 
-// readPast returns nil after an error.
+// readPast derives the facts about a group's rebalances and progress from its history. It returns nil after an error.
 func (s nodeSource) readPast(ctx context.Context, g *lag.Group) (*lag.Past, error) {
 	slowest := g.Slowest()
 	past := &lag.Past{ReadAt: time.Now(), Position: lag.PositionOf(&slowest), Rebalanced: g.Rebalanced()}
@@ -194,7 +194,7 @@ func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) 
 	isStill := true
 	for _, e := range slices.Backward(samples) {
 		i := slices.IndexFunc(e.Changes, func(c history.Change) bool { return c.Partition == p.Number && c.Topic == p.Topic })
-		if i < 0 || e.Changes[i].After.Offset > p.Offset { // the offset was reset since the sample, or was read before the sample was taken
+		if i < 0 || e.Changes[i].After.Offset > p.Offset { // a sample is ahead of p.Offset after a reset, or if it is newer than p
 			break
 		}
 		offset := e.Changes[i].After.Offset

@@ -30,8 +30,8 @@ type point struct {
 // plot chooses the points of a chart.
 //
 // The offsets of a busy group are unknown between two samples, and repeating the older sample would show a false lag. So plot
-// adds points between events only where the offsets have not moved. It knows that if the next event shows the same offsets, or if
-// the next sample is overdue.
+// adds points between events only where the offsets have not moved. The offsets count as unmoved if the next event shows the same
+// values, or if the next sample is overdue.
 type plot struct {
 	since, until int64                // the time that the chart covers
 	step         int64                // points between events lie at multiples of step, so that later calls ask the brokers about the same times

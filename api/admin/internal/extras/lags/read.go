@@ -16,11 +16,11 @@ import (
 
 const (
 	readCommitted = 1
-	// maxRecords limits the records of one partition, and maxPlain the decompressed bytes of one batch.
+	// maxRecords limits the records that are read from one partition. maxPlain limits the decompressed bytes of one batch.
 	maxRecords, maxPlain = 10_000, 16 << 20
 )
 
-// The spans are the parts of partitions to read, and the chunks are the results.
+// spans says which part of each partition to read. chunks holds the records that were read from each partition.
 type (
 	spans  = map[timeline.Partition]timeline.Span
 	chunks = map[timeline.Partition]timeline.Chunk

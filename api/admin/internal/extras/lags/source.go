@@ -56,7 +56,7 @@ func (s nodeSource) Lines(queries []timeline.Query) []*timeline.Line {
 }
 
 // Prepare waits briefly until the watcher has read the broker's latest commits, and until the broker has listed its share groups.
-// If the watcher is still behind after that, Scan uses its older offsets. It returns an error once these are too old.
+// If the watcher is still behind after that, Scan uses the watcher's older offsets. Scan returns an error once these are too old.
 func (s nodeSource) Prepare() {
 	if inspect.IsWatching(s.node) {
 		ctx, cancel := context.WithTimeout(context.Background(), inspect.SyncPatience)

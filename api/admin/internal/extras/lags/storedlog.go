@@ -43,7 +43,7 @@ type storedLag struct {
 	// isFormer means that the topic may have been created again or truncated since this point of the chart. The brokers then
 	// cannot tell which end offset the partition had at that point.
 	isFormer bool
-	// isKnown means that the other fields are valid.
+	// isKnown means that the fields below are valid.
 	isKnown   bool
 	start     int64 // the log start offset in the sample before the point
 	low, high int64 // the end offsets in the samples before and after the point
@@ -88,7 +88,7 @@ func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) stored
 	case s.low == s.high, offset >= s.high:
 	case l.followsHole(after, spacing):
 		return storedLag{}
-	case offset != s.low: // at s.low the group had read everything, and the next records may have arrived after this time
+	case offset != s.low: // a group at s.low had read everything, and new records may have come after the point, so keep s.end
 		s.end = interpolate(at, l.times[before], l.times[after], s.low, s.high)
 	}
 	if first := max(offset, s.start); first < s.high {

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	defaultLimit = 50 // the groups on a page
+	defaultLimit = 50 // the default number of groups on a page
 	maxLimit     = 1000
-	maxWorst     = 5  // the groups in the list for one kind of finding, or of one topic's readers
-	maxAttention = 20 // the groups in Survey.Attention, and the items of Survey.SharedAccidents
+	maxWorst     = 5  // limits the groups that are listed for one kind of finding, and as readers of one topic
+	maxAttention = 20 // limits the groups in Survey.Attention, and the items of Survey.SharedAccidents
 	// patience is how long a survey waits for the lag and for the broker's groups.
 	patience = 150 * time.Millisecond
 	// steps is the number of batches into which a survey divides the shards when it lists their groups. This bounds the survey's
@@ -160,7 +160,7 @@ func (s *Service) recentFacts(ctx context.Context, node *coordinator.Node) (*lag
 	listed := make(chan *BrokerList, 1)
 	go func() {
 		defer close(listed)
-		_ = panics.Catch(func() { listed <- s.brokerGroups.get(ctx, list) }) // the list then counts as not ready
+		_ = panics.Catch(func() { listed <- s.brokerGroups.get(ctx, list) }) // after a panic, the list counts as not ready
 	}()
 	snapshot := s.Cache.Best(ctx, Source(node, s.Logs))
 	return snapshot, <-listed
@@ -198,8 +198,8 @@ func (v *Survey) addShard(groups []group.Listed, counted []string) {
 	}
 }
 
-// addAbsent adds the findings of groups that no longer exist. It skips the groups in counted, because the broker may still list
-// such a group, and the survey has then added it already.
+// addAbsent adds the findings of groups that no longer exist. The broker may still list such a group. addAbsent skips the groups
+// in counted, because the survey has already added them from the broker's list.
 func (v *Survey) addAbsent(counted []string) {
 	if v.Snapshot == nil {
 		return

@@ -71,7 +71,7 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 		return s, err
 	}
 	if !dryRun {
-		plan.Changes = nil // frees their memory before the group needs its own
+		plan.Changes = nil // free the plan's copy of the changes before the group allocates memory for them
 	}
 	if plan.IsAtBroker {
 		if isAtBroker, err := pl.submitAtBroker(ctx, &s); isAtBroker {
@@ -210,10 +210,10 @@ func orMinusOne[T int32 | int64](n *T) T {
 }
 
 // checkImport returns an error unless kcoord may take over a group of the broker by applying these changes. The changes must
-// cover every offset that the broker has, because consumers would skip records in the other partitions. A group whose members
-// reach the broker through kcoord needs `kcoord groups take` instead.
+// cover every offset that the broker has, because consumers would skip records in any partition that is left out. A group whose
+// members reach the broker through kcoord needs `kcoord groups take` instead.
 //
-// If the changes differ from the broker's offsets, checkImport returns those offsets.
+// If the changes differ from the broker's offsets, checkImport returns the broker's offsets.
 func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.OffsetChange) (map[entity.TopicPartition]history.Position, error) {
 	b := pl.Inspector.Brokers()
 	if b == nil {
@@ -249,7 +249,8 @@ func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.O
 	return replacedBy(changes, offsets), nil
 }
 
-// replacedBy returns the broker's offsets by partition, or nil if the changes only copy them.
+// replacedBy returns the broker's offsets by partition. It returns nil if each change sets the offset that the broker already
+// has.
 func replacedBy(changes []group.OffsetChange, atBroker []cluster.Offset) map[entity.TopicPartition]history.Position {
 	all := map[entity.TopicPartition]history.Position{}
 	for _, o := range atBroker {

@@ -147,7 +147,7 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 		return nil, nil, err
 	}
 	refused := membercheck.Decode(stored)
-	if refused.IsGuarded { // the broker owns the group, so the stored record may lack its latest commits
+	if refused.IsGuarded { // the broker owns the group, so kcoord's record may lack the group's latest commits
 		for _, o := range g.Offsets {
 			refused.Commit(time.Now(), []membercheck.Offset{{TopicPartition: o.TopicPartition(), Offset: o.Offset}})
 		}

@@ -39,8 +39,8 @@ func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) 
 	return report(r)
 }
 
-// reportUnknown reports the selected groups for which kcoord keeps no history, because a restore to a time must leave them out.
-// It skips the groups in the argument known, which get their own results. That list must be sorted.
+// reportUnknown reports the selected groups for which kcoord keeps no history. A restore to a time must leave these groups out.
+// It skips the groups in the sorted list known, which get their own results.
 func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []string, report func(Report) error) error {
 	ids, err := pl.unwatchedGroups(ctx, req)
 	if err != nil {
@@ -85,9 +85,10 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 }
 
 // omittedAsDenied finds the offsets that an undo cannot restore because kcoord's account may not describe their topic. These are
-// offsets that kcoord removed when the topic seemed deleted. It returns the groups that may have lost such offsets in one of the
-// chosen batches, and a warning that names the topics. The warning includes the topics of later removals, because the operator
-// may mean to undo those instead.
+// offsets that kcoord removed when the topic seemed deleted.
+//
+// It returns the groups that may have lost such offsets in one of the chosen batches of changes, and a warning that names the
+// topics. The warning also names the topics of later removals, because the operator may mean to undo those removals instead.
 func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings []string) {
 	var topics []string
 	for _, d := range h.denied {

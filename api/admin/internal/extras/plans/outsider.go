@@ -66,8 +66,9 @@ const (
 
 // judgeLatestCommit tells who made the latest commit of a group without members. committed is the time of that commit.
 //
-// If the history has no event for the commit, it came either from a consumer, or from a plan that committed the current offsets
-// again. This node remembers its plans only from the time knownSince on, so it cannot tell the two apart for an earlier commit.
+// If the history has no event for the commit, the commit came either from a consumer, or from a plan that committed the current
+// offsets again. This node remembers only the plans that it has applied after the time knownSince. So for an earlier commit, it
+// cannot tell a consumer from a plan.
 func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {

@@ -34,7 +34,7 @@ type Planner struct {
 	// ImportRefusal is the error for each plan that would take a group from the broker. If it is nil, such plans are allowed.
 	ImportRefusal error
 
-	commits   sync.Map                       // group id to the time.Time of a plan's commit; see noteCommit
+	commits   sync.Map                       // maps a group id to the time.Time at which a plan committed its offsets; see noteCommit
 	verifying wait.Batcher[string, verified] // see verify
 }
 
@@ -44,7 +44,7 @@ type Plan struct {
 	Changes      []Change
 	Reason       string // for the history
 	IsAtBroker   bool
-	MayImport    bool // applying the plan may take the group from the broker
+	MayImport    bool // the plan is allowed to take the group from the broker
 	CreatesGroup bool
 
 	// LeftOut has the offline partitions that the plan does not change.
@@ -79,7 +79,7 @@ func (c *Change) keepPosition(now *cluster.Offset) {
 // readGroup reads a group for a plan. It fails if the broker owns the group and mayAskBroker is false.
 func (pl *Planner) readGroup(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.Inspector.GroupWithOffsets(ctx, id, mayAskBroker)
-	if b := pl.Inspector.Brokers(); inspect.IsAtBroker(err) && b != nil { // the error advises a take, which is impossible for the two types below
+	if b := pl.Inspector.Brokers(); inspect.IsAtBroker(err) && b != nil { // the error advises a take, which is impossible for streams groups and share groups
 		switch found := inspect.GroupAtBroker(ctx, b, id); found.Type {
 		case cluster.StreamsGroup:
 			return nil, status.Errorf(codes.NotFound, `group %q is a streams group, which stays at the broker: set "broker" in the request`, id)

@@ -27,7 +27,7 @@ type restoreFacts struct {
 	Warnings  []string
 	// IsWatching means that the history covers the groups of the broker.
 	IsWatching bool
-	isRecorded bool              // the history follows the group now
+	isRecorded bool              // the history currently records this group's changes
 	setbacks   []history.Setback // the times during which the clock may have been behind
 	// StreamsTopics has the internal topics whose names begin with the group's id.
 	StreamsTopics map[string]history.StreamsTopic
@@ -52,7 +52,7 @@ type restorePlanner struct {
 
 	risks       []risk
 	isForced    bool
-	isOneOfMany bool // see Restore
+	isOneOfMany bool // see Restore.isOneOfMany
 }
 
 func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {

@@ -19,9 +19,9 @@ const maxClockSkew = time.Second
 // latestValidTime returns the latest timestamp that does not count as being in the future. Call it after reading the events.
 func latestValidTime() time.Time { return time.Now().Add(maxClockSkew) }
 
-// earlier converts a time in the request from the caller's clock to kcoord's clock, which may be behind. If the caller has copied
-// the time from kcoord's history, it would need no conversion. kcoord cannot tell the two cases apart, so it uses the converted
-// time, which is the earlier one.
+// earlier converts a time in the request from the caller's clock to kcoord's clock, which may be behind. A time that the caller
+// has copied from kcoord's history would need no conversion. But kcoord cannot tell where the time came from, so it uses the
+// converted time, which is the earlier of the two.
 func (req *Restore) earlier(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
@@ -111,7 +111,7 @@ func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartit
 // mayBeFromLater reports whether an offset to restore may have been committed after the requested time. That can happen if its
 // timestamp comes from a clock that was behind.
 func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
-	lastEntry := map[entity.TopicPartition]time.Time{} // the time of each partition's last change before at; Target.KnownAt may be a different time
+	lastEntry := map[entity.TopicPartition]time.Time{} // the time of each partition's last change before at; unlike Target.KnownAt, later events do not affect it
 	for _, e := range p.Events {
 		if e.At.Before(at) {
 			for _, c := range e.Changes {
@@ -130,8 +130,8 @@ func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPa
 }
 
 // isAheadOfCurrent reports whether an offset to restore is higher than the current offset, although the partition has had no
-// event since the time at. That reveals a wrong timestamp. The history writes an event whenever an offset moves back, and here
-// that event is dated before at. So the offset to restore must be older than its timestamp says.
+// event since the time at. That reveals a wrong timestamp. The offset has moved back, and the history writes an event for each
+// such move. So the move must have happened before at, and the offset to restore must be older than its timestamp says.
 func (p *restorePlanner) isAheadOfCurrent(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
 	unchanged := maps.Clone(targets)
 	for _, e := range p.Events {

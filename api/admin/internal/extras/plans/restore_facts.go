@@ -44,14 +44,14 @@ type Restore struct {
 	// Force accepts a risky restore with a warning. Without Force, such a restore is refused.
 	Force bool
 
-	isOneOfMany bool // set by PlanMany; a group that needs no plan is then no error
+	isOneOfMany bool // set by PlanMany, where it is not an error if a group needs no plan
 	chosen      chosenChanges
 }
 
 // RestorePlan is the result of PlanRestore.
 type RestorePlan struct {
 	Plan     Plan
-	Reverses history.Event // zero for AtTime
+	Reverses history.Event // the change that the plan reverses; zero for AtTime
 	Warnings []string
 }
 
@@ -80,7 +80,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	f := restoreFacts{Committed: g.Offsets, IsOff: pl.Inspector.IsHistoryOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) }}
 	n := pl.Inspector.Node()
 	f.IsWatching = inspect.IsWatching(n)
-	patience := inspect.ListPatience // a short wait suffices unless the broker owns the group, even if kcoord has deleted it
+	patience := inspect.ListPatience // a short wait, because only a group of the broker needs the broker's log; one that was deleted in kcoord does not
 	if g.IsAtBroker {
 		patience = planPatience
 	}
@@ -198,7 +198,8 @@ func hasLongerGroup(n *coordinator.Node, id, topic string) bool {
 	return false
 }
 
-// topics describes those topics that exist. A partition without a leader must not block the others.
+// topics describes the named topics, and leaves out those that do not exist. A partition without a leader causes no error, so
+// that the other partitions can still be restored.
 func (pl *Planner) topics(ctx context.Context, names []string) (map[string]restoreTopic, error) {
 	if names = slices.DeleteFunc(names, func(name string) bool { return !entity.IsTopicName(name) }); len(names) == 0 {
 		return nil, nil

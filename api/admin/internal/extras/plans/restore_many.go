@@ -34,7 +34,7 @@ type RestoreMany struct {
 	Since, Until time.Time
 }
 
-// since returns Since by kcoord's clock.
+// since returns Since, converted to kcoord's clock.
 func (req *RestoreMany) since() time.Time { return req.Each.earlier(req.Since) }
 
 func (req *RestoreMany) selects(id string) bool {

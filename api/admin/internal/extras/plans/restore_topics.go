@@ -38,7 +38,7 @@ func plannedTopicID(id [16]byte) *string {
 
 // fitToTopics checks the offsets to restore against the broker's current topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
-	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // a jump past a refused commit needs no search for other partitions
+	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // a refused commit names its partitions, so a jump past it needs no search for others
 	partitions := slices.Collect(maps.Keys(r.Targets))
 	if isJump {
 		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))
