@@ -38,8 +38,8 @@ const (
 	maxJumpAge = 365 * 24 * time.Hour
 )
 
-// jump is a jump of the wall clock. The field by is its size, and at is its date on the current clock, so each later jump shifts
-// at. All fields are in milliseconds.
+// jump is a jump of the wall clock. The field by is the size of the jump. The field at is its date on the current clock, so each
+// later jump shifts that date. All fields are in milliseconds.
 type jump struct {
 	at, by int64
 	stop   int64 // the part of by that may be downtime, and not a change of the clock
@@ -164,7 +164,7 @@ func (c *Calendar) jumpAt(now time.Time, current *clocks) int64 {
 }
 
 // Range returns the earliest and the latest date that may be the true current date. It considers the current clock, and the clock
-// from before each jump that is more recent than the given retention time.
+// from before each jump. It ignores jumps that are at least as old as the given retention time.
 func (c *Calendar) Range(retention time.Duration) (earliest, latest time.Time) {
 	now, current := c.read()
 	date := now.UnixMilli()

@@ -12,8 +12,8 @@ import (
 
 const (
 	markerPoll = 10 * time.Millisecond
-	// The mirror waits for a transaction's markers until longMarkerWait after the transaction was decided. The first attempt
-	// after a client's request waits at most shortMarkerWait.
+	// The mirror stops waiting for a transaction's markers once the decision to commit is longMarkerWait old. The first attempt
+	// to copy a client's change waits at most shortMarkerWait.
 	shortMarkerWait, longMarkerWait = 100 * time.Millisecond, 3 * time.Second
 )
 

@@ -35,8 +35,7 @@ type note struct {
 	atTake []cluster.Offset // the broker's offsets when kcoord took the group; kept while forwarded commits may still arrive
 
 	// isBypassed means that a client has committed at the broker directly, and that the operator has not yet chosen between
-	// kcoord's offsets and the broker's. Only a restore needs this field and the next one, because each round detects a bypass
-	// again.
+	// kcoord's offsets and the broker's. Only a restore needs isBypassed and atBypass, because each round detects a bypass again.
 	isBypassed bool
 	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
 

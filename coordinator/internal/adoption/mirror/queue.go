@@ -28,7 +28,7 @@ type entry struct {
 	due      time.Time
 	backoff  time.Duration
 	failedAt time.Time // when the first failed round ended; valid only if backoff is set
-	err      error     // the error of the latest round
+	err      error     // the error of the latest round; a bypass stays here until a round succeeds
 	list     *list     // the list that holds the entry; nil during a round
 }
 
@@ -36,7 +36,7 @@ type entry struct {
 // points to it.
 type list struct {
 	entries []*entry
-	onTime  time.Time // when the pause after the list's latest healthy batch ends; any time since counts as stalled
+	onTime  time.Time // when the next batch was due after the latest healthy one; any time past this counts as stalled
 }
 
 // queue holds the groups whose offsets wait to be copied to the broker. It ensures that each group has only one attempt, called a

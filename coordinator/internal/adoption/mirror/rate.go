@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	maxThrottle = slowBatch // limits the pause for a broker's throttle time, because it delays other brokers' groups too
+	maxThrottle = slowBatch // caps the pause that a throttling broker asks for, because the pause also delays other brokers' groups
 
 	normalBatch = 50  // groups in one OffsetFetch
 	maxBatch    = 500 // groups in one OffsetFetch if the configured rate is high

@@ -33,8 +33,8 @@ func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
 // of the group, and may be nil.
 func WrittenBefore(encoded []byte) time.Time { return time.UnixMilli(decodeNote(encoded).written + 1) }
 
-// sameWrite is the largest difference between the broker's time of a commit and the time that the mirror recorded, at which both
-// still count as the same write.
+// sameWrite is the tolerance for matching a commit at the broker to a write that the mirror has recorded. They count as the same
+// write if their times differ by at most this much.
 const sameWrite = 2 * time.Second
 
 // MayBeNoted reports whether a commit at the broker may be one of the mirror's own latest writes. It compares the time of the

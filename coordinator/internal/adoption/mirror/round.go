@@ -105,7 +105,7 @@ func (r *round) finish(ctx context.Context) {
 	}
 	if errors.Is(r.err, ErrBypassed) && r.Exists && r.purpose != check {
 		r.note.isBypassed, r.note.atBypass = true, r.atBroker
-		_ = r.save() // the next round tries again
+		_ = r.save() // ignore a failure, because the next round saves the bypass again
 	}
 	// If kcoord has deleted the group and another client uses it at the broker, the group id belongs to that client.
 	if errors.Is(r.err, ErrBypassed) && !r.Exists && (r.purpose == check || r.purpose == flush) {
@@ -288,7 +288,7 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 	}
 	hasNoCopies := len(r.Offsets) == 0 || r.note.isBlank() // the broker may have refused all offsets
 	if hasNoCopies && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {
-		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // a blank note is not stored, but the broker still has an empty group
+		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note from being dropped as blank, because the broker still has an empty group
 	}
 	return cmp.Or(first, r.save())
 }
@@ -324,7 +324,7 @@ func (r *round) delete(ctx context.Context, stale []cluster.Offset) (err error) 
 		return err
 	}
 	r.hasWritten = true
-	r.note.copies = without(r.note.copies, gone) // only after the deletion, or a remaining offset would look like a bypass
+	r.note.copies = without(r.note.copies, gone) // only after the deletion: an offset that is at the broker but not in copies looks like a bypass
 	return nil
 }
 

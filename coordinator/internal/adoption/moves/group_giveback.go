@@ -266,7 +266,7 @@ func (m *Groups) flushEarly(ctx context.Context, id string) error {
 // drain is the phase that waits until the group has neither members nor pending offsets. The group's state machine makes the
 // members leave, because it sees the give-back in the log.
 func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	if move.IsRetried { // restart the time limit, because the failure (such as a blocked disk) kept the members from leaving
+	if move.IsRetried { // restart the time limit: the previous attempt failed, for example on a blocked disk, and the members could not leave meanwhile
 		move.Began = time.Now()
 	}
 	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: 50 * time.Millisecond}

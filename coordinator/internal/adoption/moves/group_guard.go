@@ -32,9 +32,9 @@ func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) 
 	return errOnlyGuard
 }
 
-// checkCured protects the offsets that kcoord has saved when it refused transactional commits of a broker's group. It fails if
-// taking the group over would drop these saved offsets. It also works while the group is being taken over, although the group
-// does not count as guarded then.
+// checkCured fails if taking a group over would drop its way back. The way back consists of the offsets that kcoord saved when it
+// refused a transactional commit of the broker's group. The check also works during the take, although the group does not count
+// as guarded then.
 func (m *Groups) checkCured(id string, status ownership.Status) error {
 	if len(membercheck.Decode(status.Records[ownership.Guard]).WithoutEnded(m.TopicIDs).Topics) > 0 {
 		return fmt.Errorf("%s: stop the refused producer first, and then run `%s`", refusedRisk, membercheck.CureCommand(id))
@@ -42,8 +42,8 @@ func (m *Groups) checkCured(id string, status ownership.Status) error {
 	return nil
 }
 
-// changeGuard turns a group's member check on or off, or only plans that, and reports the result. The report's Detail is a remark
-// to add to the plan.
+// changeGuard turns a group's member check on or off, and reports the result. In a dry run, it only reports the plan, with
+// rep.Detail appended as a remark.
 func (m *Groups) changeGuard(rep Report, isOn, dryRun bool, r *reporter) {
 	effect := "kcoord no longer checks that its transactional commits name a member"
 	if isOn {

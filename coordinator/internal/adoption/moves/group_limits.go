@@ -82,8 +82,8 @@ func (l brokerLimits) check(d group.Drained) error {
 	if limit, has := l.number(size); has && int64(len(d.Members)) > limit {
 		return fmt.Errorf("it has %d members: raise the broker's %s", len(d.Members), size)
 	}
-	// If a classic member is the first to join at the broker, the group there is classic. The broker must then allow the members
-	// with the consumer protocol to convert it.
+	// If a classic member is the first to join at the broker, the group there is classic. The broker's migration policy must then
+	// allow the group to become a consumer group when the other members join.
 	policy := strings.ToLower(l[migration])
 	if classics > 0 && classics < len(d.Members) && (policy == "disabled" || policy == "downgrade") {
 		return fmt.Errorf("it has members of both protocols: set the broker's %s to bidirectional", migration)

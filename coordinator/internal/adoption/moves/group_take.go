@@ -100,7 +100,7 @@ func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, erro
 	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || d.Type != "" || len(status.Records) > 0 {
 		return status, cmp.Or(err, errUnchanged)
 	}
-	return status, nil // kcoord stores nothing for the group, and only counts it as new for a moment
+	return status, nil // the owner is kcoord only because the id briefly counts as new; kcoord stores nothing for it
 }
 
 // taking holds the state of one call of Take, for the groups in one partition of __consumer_offsets.
@@ -154,7 +154,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 				if c.isDone {
 					t.source.forget(c.id)
 				} else if c.wasUndone {
-					position = t.source.reader.Next() // an interrupted transaction must end before the next attempt
+					position = t.source.reader.Next() // a transaction that the undone take has interrupted must end before the next attempt
 				}
 			}
 		}
@@ -201,7 +201,7 @@ func (t *taking) batches(ctx context.Context, all []*candidate) iter.Seq2[[]*can
 	}
 }
 
-// isUsed reports whether a member or a commit of a group may have passed through kcoord lately.
+// isUsed reports whether kcoord may have forwarded a member's request or a commit of the group within idleAfter.
 func (t *taking) isUsed(ctx context.Context, id string) bool {
 	status, err := t.Owners.Inspect(ctx, groupName(id))
 	return err != nil || time.Since(status.Passed) < idleAfter
@@ -389,7 +389,7 @@ func (m *Groups) expectLateLeave(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // safe, because the mirror does not write its record during a move
+	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // safe, because the mirror does not write its record during a take
 	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: note})
 }
 

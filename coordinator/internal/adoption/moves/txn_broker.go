@@ -135,7 +135,7 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer, so a change no longer proves that the earlier one has arrived
+	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer, so a changed producer no longer proves that the earlier request has arrived
 	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
 	if earlier.At.IsZero() {
 		m.sentInits.Delete(id)
@@ -290,7 +290,7 @@ func (m *Txns) checkVerification(ctx context.Context) error {
 func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsProducer bool) error {
 	if found, err := m.Owners.Cluster.Locate(ctx, entity.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
 		const setting = "transaction.max.timeout.ms"
-		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // without the value, the move fails later and is undone
+		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // if the limit is unknown and too low, the move fails later and is undone
 		if limit, err := strconv.ParseInt(values[setting], 10, 64); err == nil && f.timeout.Milliseconds() > limit {
 			return explainTxn(kerr.InvalidTransactionTimeout, "")
 		}
@@ -314,7 +314,7 @@ func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsPr
 	case features.Level(resp, feature) > 0:
 	case notes.UsesVersion2:
 		return errors.New("its producer uses transaction version 2, which the broker cannot store: upgrade the broker's transaction.version, or restart the producer")
-	case offersVersion2: // a broker that does not offer version 2 lacks the requests that would block the id
+	case offersVersion2: // an older broker is safe, because it cannot accept the version 2 requests that would block the id
 		return errors.New("its producer may use transaction version 2, which the broker cannot store: " +
 			"upgrade the broker's transaction.version, or give the id back without --now and restart the producer")
 	}

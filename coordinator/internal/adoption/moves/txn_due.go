@@ -22,9 +22,11 @@ const (
 
 var errNotDue = errors.New("the move was cancelled, or another producer has started")
 
-// MoveIfDue changes the owner of a transactional id whose move is pending. Call it when the old owner has just replaced the
-// producer in the request (asked) with a new one (issued). It returns the producer to put into the response: that of the new
-// owner, or issued if the id has not moved. After an error the client must repeat its request.
+// MoveIfDue changes the owner of a transactional id whose move is pending. Call it when the old owner has just issued a new
+// producer id or epoch. The argument asked is the producer in the client's request, and issued is the new one.
+//
+// MoveIfDue returns the producer to put into the response: the one from the new owner, or issued if the id has not moved. After
+// an error the client must repeat its request.
 func (m *Txns) MoveIfDue(id string, to ownership.Owner, asked, issued txn.Producer) (txn.Producer, error) {
 	if m.failed.allowsAttempt(id, asked == state.NoProducer) {
 		isMoved, err := m.moveDue(id, to, asked, issued)

@@ -242,7 +242,7 @@ func (v *txnMove) cost() string {
 func (v *txnMove) cancelOpposite() (bool, error) {
 	notes, err := v.note(txn.NoteMove{TransactionalID: v.id})
 	switch {
-	case errors.Is(err, errUnreadable): // such an id cannot move
+	case errors.Is(err, errUnreadable): // an id with an unreadable record cannot move
 		return false, nil
 	case err != nil, notes.WaitsFor == ownership.Nobody, notes.WaitsFor == v.To:
 		return false, err
@@ -281,7 +281,7 @@ func (v *txnMove) runNow(ctx context.Context, f txnFacts) Report {
 			r := v.result(Moved, "")
 			r.Held = time.Since(began)
 			return r
-		case errors.Is(err, ownership.ErrMoving): // a waiting move has just begun, and may succeed or not
+		case errors.Is(err, ownership.ErrMoving): // a pending move of this id has just begun; try again, because that move may fail
 			_ = wait.Sleep(ctx, pollInterval)
 		case !errors.Is(err, errOpen):
 			return v.refusal(err)

@@ -110,7 +110,8 @@ func (m *Txns) apply(req txn.Request) error {
 	return kerr.ErrorForCode(result.Code)
 }
 
-// prepareTake finds the producers that may continue after the take.
+// prepareTake checks a transactional id at the broker before kcoord takes it. It adds a new producer id to d, and the broker's
+// producers that may continue after the take.
 func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData, err error) {
 	d.Next.Epoch = firstEpoch
 	if d.Next.ID, err = m.Fresh(); err != nil {

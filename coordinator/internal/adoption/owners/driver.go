@@ -20,9 +20,9 @@ import (
 const (
 	firstBackoff = 20 * time.Millisecond
 	maxBackoff   = time.Second
-	// A restore can log a change of owner for a great many groups and transactional ids. The driver works on restoredAtOnce of
-	// these at a time, plus those that clients are waiting for. If one of them fails while more than maxFailing are running, it
-	// gives up its slot.
+	// A restore can log a move for a great many groups and transactional ids. The driver runs restoredAtOnce of these moves at a
+	// time, plus those that clients are waiting for. If such a move fails while more than maxFailing moves are running, it gives
+	// up its slot, and is resumed later.
 	restoredAtOnce, maxFailing = 64, 32
 )
 
@@ -36,7 +36,7 @@ type driver struct {
 	moves Moves
 	done  sync.WaitGroup
 
-	hasBacklog  atomic.Bool // moves from before this start may be logged, but not running
+	hasBacklog  atomic.Bool // the logs may have moves from before this start that have not been resumed yet
 	hasRestored atomic.Bool // a move has had the phase ownership.Restored since this start
 	needsScan   atomic.Bool // the logs may have a move that is not running
 

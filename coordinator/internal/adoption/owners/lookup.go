@@ -47,7 +47,7 @@ type lookup struct {
 
 	// Only the worker of the shared queue, which finds the coordinators, uses these two fields.
 	absentUntil time.Time // see confirmAbsence
-	hasTopic    bool      // the brokers' internal topic has existed or is not needed, or kcoord may not describe it
+	hasTopic    bool      // skip the check for the internal topic: it has existed, the brokers work without it, or kcoord may not describe it
 
 	mu       sync.Mutex
 	queues   map[int32]*queue
@@ -218,8 +218,8 @@ func (l *lookup) take(q *queue) (batch []query) {
 	return batch
 }
 
-// locate passes each query to the queue of its coordinator. It does not ask for coordinators while the brokers' internal topic
-// does not exist. The request would make the brokers try to create the topic, which takes time and may never succeed.
+// locate passes each query to the queue of its coordinator. It sends no FindCoordinator while the brokers' internal topic is
+// missing. That request would make the brokers try to create the topic, which takes time and may never succeed.
 func (l *lookup) locate(ctx context.Context, ids []string, batch []query) error {
 	if !l.hasTopic {
 		_, live, err := l.cluster.Topic(ctx, entity.Topic(l.kind))

@@ -75,7 +75,7 @@ type Owners struct {
 func New(o Options) *Owners {
 	w := &Owners{o: o}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
-	w.stamps.Store(rand.Uint64() >> 1) // a random start, so that a new leader does not repeat the stamps of an earlier one
+	w.stamps.Store(rand.Uint64() >> 1) // a random start, so that each leader issues different values of ownership.Stamp
 	w.driver.running = map[entity.Name]*run{}
 	w.Leave(nil, nil)
 	if o.Connect != nil {

@@ -28,7 +28,7 @@ func (b *Batch) Bytes() (n int) {
 	return n
 }
 
-// AddEvent adds an event. The arguments are the results of history.Journal.Add or Repeat.
+// AddEvent adds an event's record, as returned by history.Journal.Add, for example. w describes the event for Keeper.Written.
 func (b *Batch) AddEvent(r history.Record, w history.Written) {
 	b.written = append(b.written, w)
 	if last := len(b.records) - 1; last >= 0 && bytes.Equal(b.records[last].Key, r.Key) { // a repeated event replaces its previous record

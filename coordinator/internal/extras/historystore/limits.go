@@ -35,7 +35,7 @@ func (l limits) isExpired(at int64) bool { return at < l.expiry || (l.future != 
 func (k *Keeper) Expiry() time.Time { return time.UnixMilli(k.limits(0).expiry) }
 
 // LatestDate returns an upper bound for the true current time, in case the clock is wrong now. It assumes that the clock was
-// right at some moment between now minus within and now.
+// right at some recent moment. The argument within says how long ago that moment may be.
 func (k *Keeper) LatestDate(within time.Duration) time.Time {
 	_, latest := k.dates.Range(within)
 	return latest

@@ -155,8 +155,8 @@ func (r *reading) exactEvents() []history.Event {
 	// cut sorts the events, newest first, and drops those that exceed a limit.
 	cut := func() {
 		slices.SortFunc(found, func(a, b numbered) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(b.sequence, a.sequence)) })
-		// Commit events are frequent and less important. So if the result exceeds its limit, they may take at most half of that
-		// limit.
+		// Commit events are frequent and less important. So if the result exceeds maxChanges, commit events may take at most half
+		// of that limit.
 		if room := maxChanges / 2; changes > maxChanges {
 			found = slices.DeleteFunc(found, func(e numbered) bool {
 				if e.Kind != history.Committed {
@@ -184,8 +184,8 @@ func (r *reading) exactEvents() []history.Event {
 		return cmp.Or(endOf(&b).Compare(endOf(&a)), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	asked := r.Query
-	// Also accept the millisecond before Since. An event in it has the same timestamp as the last skipped event, but may be the
-	// newer of the two.
+	// Also accept the millisecond before Since. An event from that millisecond has the same timestamp as the last skipped event,
+	// but may be the newer of the two.
 	isWanted := func(at time.Time) bool { return !at.Before(r.Since.Add(-time.Millisecond)) }
 	var stored []event
 	for i := 0; i < len(records) && isWanted(endOf(&records[i])); i++ {

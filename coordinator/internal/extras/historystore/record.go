@@ -48,7 +48,7 @@ func (r *record) header() (c chunk, isChunk bool) {
 	return chunk{count: 1, first: r.At.UnixMilli(), last: r.At.UnixMilli()}, false
 }
 
-// appendEvents appends the events of a record that has no samples.
+// appendEvents appends the record's events to all. The record must hold events, and not samples.
 func (r *record) appendEvents(all []event) []event {
 	if !hasChunks(r.Stream) {
 		return append(all, event{r.At.UnixMilli(), r.Sequence, r.value, r.Stream == history.Deletions})

@@ -113,9 +113,9 @@ func (s *sampler) write(ctx context.Context, batch *Batch) error {
 	return s.k.writeLocked(ctx, s.store, batch)
 }
 
-// extend adds the sample next to a group's record of recent samples, and returns the records to write. The last of them replaces
-// recent. If recent was full, or the clock has gone back, the result also has a record that saves its contents in olderSamples.
-// The result is empty if the latest sample has the same time as next.
+// extend appends a sample (next) to a group's record of recent samples (recent), and returns the records to write. The last of
+// them replaces recent. If recent was full, or the clock has gone back, the result also has a record that saves the old contents
+// of recent in olderSamples. The result is empty if the latest sample has the same time as next.
 func extend(recent record, next *sample) (records []record) {
 	c, _ := parseChunk(recent.value)
 	var latest sample
@@ -128,7 +128,7 @@ func extend(recent record, next *sample) (records []record) {
 	case next.at == latest.at:
 		return nil
 	case next.at < latest.at, c.count >= maxRecentSamples, len(c.body) >= maxRecentBytes:
-		// After the clock has gone back, two chunks can begin at the same time.
+		// Put a hash into the key to keep it unique, because two chunks can begin at the same time after the clock has gone back.
 		hash := fnv.New64a()
 		hash.Write(recent.value)
 		key := history.Key{Stream: olderSamples, Name: recent.Name, At: time.UnixMilli(c.first), Sequence: hash.Sum64()}

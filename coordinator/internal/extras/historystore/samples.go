@@ -82,7 +82,8 @@ func (c *chunk) addSample(previous, s *sample) {
 	c.add(s.at)
 }
 
-// nextSample changes a sample to the one that follows it. It returns false at the end, and for a damaged sample.
+// nextSample reads the next sample from r into s, which must hold the previous sample. It returns false at the end, and for a
+// damaged sample.
 func nextSample(r *varint.Reader, s *sample) bool {
 	if len(r.Rest) == 0 {
 		return false

@@ -166,7 +166,7 @@ func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 type rewrites struct {
 	k    *Keeper
 	s    *store
-	done func(before, after *usage) // is called for each name that is completely rewritten
+	done func(before, after *usage) // called for each entity whose history is completely rewritten
 
 	names  []usage
 	shares []int64 // shares[i] is the disk space that names[i] may take

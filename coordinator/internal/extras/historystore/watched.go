@@ -24,8 +24,9 @@ func (k *Keeper) LastEnd(shard int, id string) (history.Event, error) {
 	return k.lastDeletion(shard, id, func(e history.Event) bool { return e.Source == history.Coordinated })
 }
 
-// HasVanished reports whether a group's most recent end was that it disappeared at the broker, with no record of that in
-// __consumer_offsets. It is called for each new group, so a filter in memory answers most calls without a disk read.
+// HasVanished reports whether a group's latest deletion event says that the group has vanished. A group vanishes if it disappears
+// at the broker with no record of that in __consumer_offsets. HasVanished is called for each new group, so a filter in memory
+// answers most calls without a disk read.
 func (k *Keeper) HasVanished(shard int, id string) (bool, error) {
 	if s := k.stores[shard]; !s.vanished.MayHave(id, s.scanVanished) {
 		return false, nil

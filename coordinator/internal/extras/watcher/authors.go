@@ -18,8 +18,8 @@ const (
 	maxWeight  = 1 << 16
 	maxOfGroup = 1 << 10
 	maxNoteAge = time.Minute
-	// maxOutcomeWait is how long the watcher delays storing an event until it knows whether the broker has accepted the request
-	// that may have caused it.
+	// maxOutcomeWait limits how long the watcher delays storing an event. It waits to learn whether the broker has accepted the
+	// request that may have caused the event.
 	maxOutcomeWait = 2 * time.Second
 )
 
@@ -93,8 +93,8 @@ func (a *authors) remove(group string, isDone func(*note) bool) {
 	}
 }
 
-// take finds the request that has written some offsets of a group, which are given as entries. It removes and returns the oldest
-// remembered request that commits them all, or nil. Without entries, it looks for a deletion of the group. It prefers an accepted
+// take finds the request that has committed the given offsets (entries) to a group. It removes and returns the oldest remembered
+// request that commits them all, or nil. If entries is empty, take looks for a deletion of the group. It prefers an accepted
 // request to one in flight, which the broker may still refuse.
 func (a *authors) take(group string, at millis, entries []entry) (found *note) {
 	if a == nil || a.weight.Load() == 0 {

@@ -230,5 +230,6 @@ func (c *comparison) dropChanged(g *group) {
 	})
 }
 
-// wasRefused reports whether the brokers have lately refused to show a group. They log each refusal.
+// wasRefused reports whether the brokers have refused to show a group within the last hour. The sweeper skips such a group,
+// because brokers log each refusal.
 func (g *group) wasRefused() bool { return now().since(g.refusedAt) < time.Hour }

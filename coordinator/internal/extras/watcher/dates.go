@@ -15,8 +15,8 @@ const (
 	// maxLead is how far a group's latest date may be ahead of the clock without being corrected. Within this limit, the watcher
 	// lets the clock catch up.
 	maxLead = 12 * time.Hour
-	// shortError applies after the clock has jumped back. For this long, the watcher assumes that the time before the jump may
-	// have been the correct one.
+	// shortError is how long the watcher doubts a backward jump of the clock. During this time, it assumes that the date before
+	// the jump may have been the correct one.
 	shortError = time.Hour
 )
 

@@ -51,8 +51,8 @@ type partition struct {
 	// After the state is loaded, furthest may be ahead of position, because a group with a new event is stored at once, before
 	// the position of its partition.
 	furthest topiclog.Position  // the highest position that the watcher has applied to any group
-	verified int32              // the latest leader epoch whose log is known to match up to furthest; negative before the first response
-	from     int64              // the position at which the first read began, or the start of the log
+	verified int32              // the latest leader epoch whose log is known to include furthest; negative before the first response
+	from     int64              // where the first read began, or the log start offset if that is higher; used to report progress
 	start    int64              // the log start offset
 	end      int64              // the log end offset; -1: unknown
 	pending  map[int64][]*group // the groups with offsets in an open transaction, by producer id
@@ -131,7 +131,7 @@ func (s *session) dispatch(ctx context.Context, fetches *sync.WaitGroup) {
 				leaders = append(leaders, leader)
 			}
 			byLeader[leader] = append(byLeader[leader], p)
-			isAwaited := p.err == nil && p.ticket < ticket && p.Offset >= p.end // a waiter need not wait for the next tick
+			isAwaited := p.err == nil && p.ticket < ticket && p.Offset >= p.end // if a caller waits, fetch now instead of at the next tick
 			isDue[leader] = isDue[leader] || !began.Before(p.dueAt) || isAwaited
 		}
 	}
@@ -286,7 +286,7 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 				p.Offset, p.gap, err = part.Start, cmp.Or(p.gap, new(gap)), nil
 			}
 		}
-		if part.IsExhausted { // do not advance the position, in case the missing records appear later
+		if part.IsExhausted { // treat the position as the end, but do not skip ahead, in case the hidden records appear later
 			p.end = p.Offset
 		}
 		if err == nil && p.gap != nil && p.Offset >= p.end {

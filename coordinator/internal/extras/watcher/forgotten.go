@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// maxFailures is how many of the watcher's sessions may fail before new groups stop waiting for the watcher to read the log.
+// maxFailures is how many of the watcher's sessions may fail in a row. After that, new groups stop waiting for the watcher to
+// read the log.
 const maxFailures = 3
 
 // LogHasOffsets reports whether __consumer_offsets may still have offsets of a group that its coordinator does not find. This can

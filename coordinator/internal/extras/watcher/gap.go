@@ -16,7 +16,7 @@ import (
 // until the watcher has reached the end of the log.
 type gap struct {
 	until    millis // the time of the record after the latest hole
-	isPassed bool   // the watcher has left the compacted part, so it misses no further records
+	isPassed bool   // the watcher has read past the compacted part of the log, so it misses no further records
 }
 
 func (p *partition) addHole(b *recordbatch.Scanned) {
@@ -60,7 +60,7 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 				p.gap.until = min(end.nextAt-1, s.now)
 			}
 			s.warnOfTruncation(p, cut)
-			p.furthest = end.Position // the cut may be within a batch of the new log
+			p.furthest = end.Position // not cut itself, which may lie inside a batch of the new leader's log
 			if p.Offset >= end.Offset {
 				p.Position = p.furthest
 			}
@@ -155,13 +155,13 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 			g.lostSince = max(g.latest, p.at)
 		}
 		switch {
-		case o.at >= p.furthest.Offset: // the record is gone, so its position must not outrank a transactional commit that the log still has
+		case o.at >= p.furthest.Offset: // the record was truncated away, so its old position must not outrank a transactional commit that the log still has
 			o.at = -1
 		case kept != nil, 0 <= o.at && o.at < p.start: // the record is gone, but not because of a tombstone, so the offset may still exist
 			o.at = notInLog
 		}
 	}
-	if survivor.kind != noKind || p.start == 0 { // otherwise keep the known members, because retention may have removed their records
+	if survivor.kind != noKind || p.start == 0 { // a log without member records proves nothing if retention may have removed them
 		g.membership = survivor.membership
 	}
 	g.pending = survivor.pending

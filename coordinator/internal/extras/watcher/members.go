@@ -33,7 +33,7 @@ type membership struct {
 	generation   int32
 	protocolType string    // empty if the group has never had members
 	members      []*member // sorted by id
-	rebalanced   millis    // for a group without members, this is when the last one left
+	rebalanced   millis    // the time of the latest rebalance; for a group without members, when the last one left
 }
 
 type member struct {

@@ -397,6 +397,6 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 		m.setReads(from.Reads)
 		members = append(members, m)
 	}
-	g.generation = unknownGeneration // polls get no epoch for an empty group, so using it for other states would make it flicker
+	g.generation = unknownGeneration // always unknown: polls do not describe empty groups, so the epoch would appear and disappear
 	s.setMembers(g, members)
 }

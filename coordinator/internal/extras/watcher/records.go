@@ -228,7 +228,7 @@ func (s *step) memberRecord(t groupmeta.Type, r *recordbatch.Record) error {
 func (s *step) memberValue(id string, value groupmeta.Value) {
 	g := s.g
 	switch v := value.(type) {
-	case nil: // the broker deletes all records of a member together
+	case nil: // any tombstone removes the member, because the broker deletes all records of a member together
 		s.turnover.remove(g, id)
 	case *groupmeta.GroupMetadataValue:
 		members := make([]*member, len(v.Members))

@@ -68,7 +68,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	if err := s.load(ctx); err != nil {
 		return err
 	}
-	if s.progress.source == history.Coordinated { // load the hints now, before the first read of the log adds many events to load
+	if s.progress.source == history.Coordinated { // no source was chosen yet: let the history load its hints now, before the first read of the log adds many events
 		if _, err := w.o.History.Unusual(ctx, false); err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) st
 		return step{}
 	}
 	if g != nil && g.partition != p.number && g.partition == entity.Partition(name, len(s.partitions)) && g.hasLoggedOffset() {
-		return step{} // __consumer_offsets has more partitions now, and this record is in the group's former one
+		return step{} // this record is in the group's former partition, which clients no longer reach since __consumer_offsets got more partitions
 	}
 	at := s.dateOf(p, millis(r.Timestamp))
 	st := s.begin(name, g, p.number, at)
@@ -281,8 +281,8 @@ func (s *session) finish(st *step) {
 	if len(st.joined) > 0 {
 		g.lastJoinWasMirrors = st.joined[len(st.joined)-1].id == cluster.MirrorMember
 	}
-	// Old commits in the broker's log may be copies that kcoord's mirror has written. If kcoord has lost its history, the only
-	// sign of that is that the mirror's temporary member was the last to join the group.
+	// Old commits in the broker's log may be copies that kcoord's mirror has written. If kcoord has lost its history, only one
+	// sign of such copies remains: the mirror's temporary member was the last to join the group.
 	mayBeMirrors := g.lastJoinWasMirrors && !s.hasCaughtUp
 	if !g.isCopy && !st.isQuiet && !mayBeMirrors {
 		s.out.add(st.events)

@@ -91,7 +91,7 @@ func (s *session) findStall(ctx context.Context) {
 			switch {
 			case a.err != nil || p.err == nil:
 				p.failingSince = time.Now()
-			case p.answeredAt.Before(p.failingSince): // an outage may just have ended, so the log gets one more request
+			case p.answeredAt.Before(p.failingSince): // an outage may just have ended, so give the log time for one more read
 				p.answeredAt = time.Now()
 			case time.Since(p.answeredAt) > requestTimeout:
 				p.stalled = p.err

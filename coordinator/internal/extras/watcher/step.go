@@ -240,7 +240,7 @@ func (o *offset) editTo(next *offset) history.Edit {
 	return history.EditOf(o.leaderEpoch, next.leaderEpoch, o.metadata, next.metadata)
 }
 
-// replaceID sets the id of a topic, and returns the one from before the step.
+// replaceID sets the id of a topic, and returns the id that the topic had before the step.
 func (s *step) replaceID(t *topicOffsets, id [16]byte) [16]byte {
 	former, isReplaced := s.formerIDs[t.name]
 	if !isReplaced {
@@ -263,7 +263,7 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 	isPlan := s.note != nil && s.note.IsPlan
 	isExact := s.g.partition != polled // a polled change may combine the commits of several senders
 	var causes history.Cause
-	for i := range entries { // afterwards, each entry has the previous offset
+	for i := range entries { // the loop swaps the offsets, so afterwards each entry holds the offset from before the commit
 		e := &entries[i]
 		t, o := s.g.find(e.topic, e.partition)
 		next := e.offset

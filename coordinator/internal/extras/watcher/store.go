@@ -128,7 +128,7 @@ func (s *session) addEvents(ctx context.Context) {
 	if len(o.drafts) == 0 {
 		return
 	}
-	var journal history.Journal // a new journal for each flush, because the events may have old times; repetitions merge only within it
+	var journal history.Journal // a new journal for each flush, because the events may have old times; so repeated events merge only within one flush
 	o.sequence = max(o.sequence, time.Now().UnixNano())
 	journal.Begin(o.sequence)
 	o.sequence += int64(len(o.drafts))

@@ -167,9 +167,9 @@ func (s *session) addTopicIDs(ctx context.Context, g *group) {
 	}
 }
 
-// learnTopicIDs fills in the topic ids of all groups once the session has caught up with the log. Earlier records get no id,
-// because their topic may have been recreated before kcoord started. For a group without recent changes, the ids in the catalog
-// are new enough.
+// learnTopicIDs fills in the topic ids of all groups once the session has caught up with the log. Records that were read before
+// then get no id, because their topic may have been recreated before kcoord started. For a group without recent changes,
+// learnTopicIDs takes the ids from the catalog, which is new enough for that group.
 func (s *session) learnTopicIDs(ctx context.Context) {
 	if s.hasCaughtUp || s.currentAt().IsZero() {
 		return

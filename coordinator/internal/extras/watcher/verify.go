@@ -124,8 +124,8 @@ func (w *Watcher) confirm(ctx context.Context, suspects []*comparison) error {
 	})
 }
 
-// afterSync is like Sync for several groups, and runs the function then at the end of the wait: see waiter.then. That function
-// may still run after afterSync has returned an error.
+// afterSync is like Sync for several groups. At the end of the wait, it runs the function in the argument then: see waiter.then.
+// That function may still run after afterSync has returned an error.
 func (w *Watcher) afterSync(ctx context.Context, ids []string, then func(*session)) error {
 	return w.await(ctx, &waiter{groups: ids, then: then})
 }

@@ -26,7 +26,7 @@ func (g *group) summary() lag.Scanned {
 		retained = g.rebalanced
 	}
 	rebalanced := g.rebalanced
-	if len(g.members) == 0 { // the commits of a give-back must not look like those of a consumer without membership
+	if len(g.members) == 0 { // the mirror's commits during a give-back must not look like those of a consumer that has not joined the group
 		rebalanced = max(rebalanced, g.givenBackAt, g.quietUntil)
 	}
 	members := len(g.members)

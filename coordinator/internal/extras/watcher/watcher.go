@@ -59,7 +59,7 @@ type Watcher struct {
 	mu       sync.RWMutex
 	session  *session // nil while the stored state is being loaded
 	problem  error    // why there is no session
-	failures int      // counts the short sessions in a row
+	failures int      // the number of sessions in a row that have failed soon after their start
 	ticket   uint64   // the ticket of the latest waiter; see waiter
 	waiters  map[*waiter]struct{}
 }
@@ -69,7 +69,7 @@ type Watcher struct {
 // Tickets tell, without a clock, whether a read began after a wait. Each waiter takes the next ticket number, and each read notes
 // the latest number before it begins. A read can end the wait only if its number is at least the waiter's.
 type waiter struct {
-	groups   []string // the groups to wait for; a poll removes those that it has fetched
+	groups   []string // the groups to wait for; a poll removes each group that it has fetched, or that the brokers refuse to show
 	isForAll bool
 	// needsNoPoll means that the caller waits only for a read of __consumer_offsets. If the watcher cannot read that topic, the
 	// wait ends without a poll.
