@@ -126,8 +126,8 @@ func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 }
 
 // OffsetsBeforeRefusals reads from the history which offsets a group had before its first refused commits. The history is needed
-// only if an auto-commit may have advanced the offsets in refused too far. In all other cases the result is nil. Pass the result
-// to membercheck.Record.WayBack, as the argument earlier.
+// only if another commit, such as an auto-commit, may have stored a transaction's offsets before kcoord refused that transaction.
+// In all other cases the result is nil. Pass the result to membercheck.Record.WayBack, as the argument earlier.
 func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
 	if !refused.IsPreceded {
 		return nil, nil

@@ -63,8 +63,8 @@ type Options struct {
 	// CoordinatorEpoch is sent with markers. It must be higher than at any earlier start.
 	CoordinatorEpoch int32
 	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. It
-	// must fail if the node is no longer the leader of its quorum. A caller that sets this function may pass a CoordinatorEpoch
-	// that is too low after a restore. If the function is nil, the epoch is only incremented in memory.
+	// must fail if the node is no longer the leader of its quorum. If this function is set, CoordinatorEpoch may be too low after
+	// a restore. If it is nil, the epoch is only incremented in memory.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	// PreviousEpoch is the latest coordinator epoch that was stored before this start, or 0 if it is unknown. If the brokers have
 	// a marker with a later coordinator epoch, the data must have been restored from an older copy.

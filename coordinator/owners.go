@@ -97,7 +97,7 @@ func (n *Node) Owner(ctx context.Context, q ownership.Question) (ownership.Answe
 	return n.owners.Owner(ctx, q)
 }
 
-// Owners is like Owner, but asks several questions at the same time. Where Owner would fail, the answer has the owner
+// Owners is like Owner, but asks several questions at the same time. If a question fails, its answer has the owner
 // ownership.Nobody.
 func (n *Node) Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer {
 	answers := n.owners.Owners(ctx, questions)

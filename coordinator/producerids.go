@@ -26,8 +26,8 @@ const (
 	poolFull, poolLow = 64, 16
 	// poolRetry is the minimum time between a failure and the next request, unless a producer waits.
 	poolRetry = time.Second
-	// checkRetry is the pause before the pool repeats a failed request for ids, while it still has to check whether the cluster
-	// was rebuilt. A broker that has just started refuses the first request.
+	// checkRetry is the pause before the pool repeats a failed request for ids. It applies only until the pool has checked
+	// whether the cluster was rebuilt. Such failures are normal: a broker that has just started refuses the first request.
 	checkRetry = 100 * time.Millisecond
 )
 
@@ -45,10 +45,10 @@ type idPool struct {
 	ready      []txn.ProducerID
 	waiting    []func(txn.ProducerID, error)
 	refilling  bool
-	renewed    bool      // the cluster may have been rebuilt, so check that new ids are unused, until poolFull ids have passed
-	passed     int       // ids that have passed the check since renew
-	failed     time.Time // the latest failure
-	logged     bool      // the present failure was logged
+	renewed    bool      // true while new ids must be checked to be unused, because the cluster may have been rebuilt
+	passed     int       // number of ids that have passed that check since renew; the check ends at poolFull
+	failed     time.Time // when the latest request for ids failed
+	logged     bool      // true once the current series of failures was logged
 	totalFresh int64     // ids received so far
 }
 
@@ -110,7 +110,7 @@ func (p *idPool) startRefill() {
 	}
 	p.refilling = true
 	p.done.Go(func() {
-		n := 1 // the first id is ready after one round trip
+		n := 1 // request one id first, so that it is ready after one round trip
 		for p.refill(n) {
 			n = poolFull
 		}
@@ -147,7 +147,7 @@ func (p *idPool) refill(n int) (more bool) {
 		p.failed = time.Now()
 	}
 	more = err == nil && len(p.ready) < poolFull && p.ctx.Err() == nil
-	if check { // stop after poolFull ids even if the pool never fills, because each check reads all transactional ids
+	if check { // stop checking after poolFull ids even if the pool never fills, because each check reads all transactional ids
 		p.passed += len(ids)
 		p.renewed = p.renewed || p.passed < poolFull
 	}

@@ -134,8 +134,8 @@ func (s *storedScan) advance(to int) {
 	}
 }
 
-// latest returns the offsets of a group that has keys of version 0. If a partition has keys of both versions, the later
-// record counts.
+// latest returns one offset for each partition, for a group that has offset records with keys of version 0. If a partition has
+// records with both key versions, the later record counts.
 func (s *storedScan) latest() (offsets []entity.Offset) {
 	order := make([]int, len(s.offsets))
 	for i := range order {

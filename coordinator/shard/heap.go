@@ -17,7 +17,7 @@ func readHeap() heapState {
 	return heapState{s[0].Value.Uint64(), int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64())}
 }
 
-// heapStep is how many bytes the memory of idle entities may grow before the heap's size is read again.
+// heapStep is the number of bytes by which the memory of idle entities may grow before the heap's size is read again.
 const heapStep = 1 << 20
 
 // heapWatch tells how much of the heap is left for idle entities.

@@ -112,7 +112,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) loadRequired() error {
 		if err := s.ensureLoaded(entity); errors.Is(err, ErrFailed) {
 			return err
 		}
-		// The list may have changed: another request has loaded the entity, or the shard was opened again.
+		// Check the list again, because it may have changed: another request may have loaded the entity, or the shard may have
+		// been opened again.
 		if s.epoch == epoch && len(s.required) > 0 && s.required[0] == entity {
 			s.required = s.required[1:]
 		}

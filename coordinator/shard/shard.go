@@ -87,7 +87,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	loadBuffer []located[Rec]
 
 	progress *progress   // what the log has reported
-	reported atomic.Bool // progress has changed
+	reported atomic.Bool // true if the log has changed progress, and the shard has not handled that yet
 
 	footprint footprint
 	due       time.Time // the time that was last passed to Options.Timer
@@ -101,7 +101,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 
 // delivery is a reply or an effect. The shard holds it back until the records of its step are durable.
 type delivery[Resp, Eff any] struct {
-	gate  position // it is released when the log has reached this position
+	gate  position // the delivery is released when the log has reached this position
 	kind  kind
 	reply func(Resp, error)
 	resp  Resp

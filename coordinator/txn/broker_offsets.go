@@ -1,7 +1,7 @@
 package txn
 
-// BrokerOffsetsTopic is the name under which a transaction stores partitions of the broker's own __consumer_offsets.
-// OffsetsTopic stands for kcoord's shards of groups. No real topic can have this name.
+// BrokerOffsetsTopic is the name under which a transaction stores partitions of the broker's own __consumer_offsets. No real
+// topic can have this name. The plain name OffsetsTopic stands for kcoord's shards of groups instead.
 const BrokerOffsetsTopic = OffsetsTopic + "@broker"
 
 // NameAtBroker returns the broker's name for a topic of a transaction.

@@ -68,16 +68,16 @@ func (e *entry) refuseEpoch(r Pass) Passage {
 }
 
 // hasDoubtfulOffsets reports whether a late offset commit of the producer may be open in the broker's __consumer_offsets. The
-// marker that aborts it could also abort the producer's new offsets.
+// marker that aborts the late commit could also abort the producer's new offsets.
 func (e *entry) hasDoubtfulOffsets(p Producer) bool {
 	return slices.ContainsFunc(e.doubts, func(d Doubt) bool {
 		return d.Producer == p && !d.IsOfBroker && len(ExposedToLateWrites(d.Topics, true)) > 0
 	})
 }
 
-// AbortCode converts the coordinator's error code for an abort into the code that the producer gets. If ReplacesCode is set, it
-// replaces both success and INVALID_TXN_STATE. The coordinator returns INVALID_TXN_STATE if it has not seen this transaction
-// begin, and the previous transaction was committed.
+// AbortCode converts the coordinator's error code for an abort into the code that the producer gets. If ReplacesCode is set,
+// Passage.Code replaces both success and INVALID_TXN_STATE. The coordinator returns INVALID_TXN_STATE if it has not seen this
+// transaction begin, and the previous transaction was committed.
 func (p Passage) AbortCode(code int16) int16 {
 	if p.ReplacesCode && (code == none || code == invalidTxnState) {
 		return p.Code
@@ -97,8 +97,9 @@ func (e *entry) refuseOwnEpoch(req Request) Passage {
 	return Passage{}
 }
 
-// mustInitialise returns the error code for an AddOffsetsToTxn whose producer must send InitProducerId first. Version 0 gets no
-// error, because librdkafka uses it, and would only abort instead of sending InitProducerId. Its TxnOffsetCommit fails instead.
+// mustInitialise returns the error code for an AddOffsetsToTxn whose producer must send InitProducerId first. A request of
+// version 0 gets no error. librdkafka uses that version, and after an error it would only abort, and not send InitProducerId.
+// kcoord refuses its TxnOffsetCommit instead.
 func mustInitialise(version int16) int16 {
 	if version == 0 {
 		return none

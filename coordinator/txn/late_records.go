@@ -63,7 +63,7 @@ type Looked struct {
 	Open Topics
 	// Past lists the partitions that have seen a later epoch of the producer, and so refuse its late records.
 	Past Topics
-	// EpochAtBroker is the current epoch of a producer id that the broker has issued, or 0.
+	// EpochAtBroker is the producer's current epoch at the broker, if the broker has issued the producer id. Otherwise it is 0.
 	EpochAtBroker Epoch
 }
 

@@ -31,16 +31,17 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
 		// If the transaction is already open, accept these requests until the disk is even fuller. The Java producer cannot abort
-		// while it retries one of them. So its transaction would time out, and the producer would be fenced.
+		// while it retries a refused request. So after a refusal its transaction would time out, and the producer would be
+		// fenced.
 		if id, _ := r.(txn.Request).Entity(); isOngoing(id) {
 			return diskspace.Scarce
 		}
 		return diskspace.Full
-	case group.TxnCommit: // an offset commit always belongs to an open transaction
+	case group.TxnCommit: // a transactional offset commit always belongs to an open transaction
 		return diskspace.Scarce
 	case group.SetOffsets:
 		origin := history.OriginOf(history.Reset, r.By != history.Actor{}, r.Detail)
-		if origin != history.NewerAtBroker { // NewerAtBroker is exempt: a restored group cannot be read or deleted before that write
+		if origin != history.NewerAtBroker { // NewerAtBroker is refused last: a restored group cannot be read or deleted before that write
 			return diskspace.Full
 		}
 		return diskspace.Blocked

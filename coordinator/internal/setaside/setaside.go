@@ -84,13 +84,13 @@ type Remove struct {
 	Topics map[string][16]byte
 	// Until maps some topic names to a cutoff time. Offsets without a topic id stay if they were committed after the cutoff.
 	Until map[string]time.Time
-	// OldIDs maps each topic that seems deleted to the id that it had. A topic without an id could not be recognized if it
-	// returned. So its offsets are not set aside, and remain only in the history.
+	// OldIDs maps each topic that seems deleted to the id that it had. The offsets of a topic without an id are not set aside,
+	// because kcoord could not recognize that topic if it returned. These offsets remain only in the history.
 	OldIDs map[string][16]byte
 }
 
-// PutBack gives a group its offsets of topics that have returned. Offsets that were committed since then stay. The response
-// is a Result.
+// PutBack restores a group's set-aside offsets of topics that have returned. It keeps any offset that was committed in the
+// meantime. The response is a Result.
 type PutBack struct {
 	Group  string
 	Topics []Topic

@@ -14,7 +14,7 @@ type Sweep[T any] struct {
 	start   time.Time // start of the first interval
 
 	delegated   int       // number of calls of Delegate that still wait for their Done
-	pausedUntil time.Time // only valid while delegated is maxDelegated
+	pausedUntil time.Time // when the sweep's pause ends; valid only while delegated equals maxDelegated
 }
 
 const (

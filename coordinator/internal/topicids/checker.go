@@ -81,7 +81,7 @@ type Checker struct {
 	verified committers
 	opened   time.Time
 	checked  chan struct{}      // closed after the first check, or after topicWait
-	requests chan chan struct{} // starts a check, which closes the received channel at its end
+	requests chan chan struct{} // a channel sent here starts a check, and is closed when that check ends
 	stopped  chan struct{}      // closed when Run returns
 	rareLog  zerolog.Logger     // writes one line a minute
 

@@ -59,7 +59,7 @@ type topicLog struct {
 
 	mu        sync.RWMutex
 	log       storage.Log
-	end       storage.Offset // the offset after the last appended record; unlike log.End, it stays after a failed write
+	end       storage.Offset // the offset after the last appended record; unlike log.End, it does not go back after a failed write
 	durable   *wait.Durable[storage.Offset]
 	byName    map[string]storedTopic
 	marks     map[string][][16]byte     // the marked ids of each name

@@ -84,8 +84,9 @@ func (c *Checker) currentIDs(names []string) [][16]byte {
 }
 
 // listsDespite reports whether kcoord serves a request for all offsets of a group, although it could not verify the group's
-// topics. kcoord always serves its own requests, because operators need them during an outage. It serves other tools only if its
-// account lacks the right to describe one of the topics. That error does not go away, so the tools would otherwise wait forever.
+// topics. kcoord always serves its own requests, because operators need them during an outage. It serves other tools only if
+// kcoord's account lacks the right to describe one of the topics. That error does not go away, so without this exception the
+// tools would wait forever.
 func listsDespite(r group.Fetch, err error) bool {
 	return r.Topics == nil && (r.Memory == nil || errors.Is(err, kerr.TopicAuthorizationFailed))
 }

@@ -10,7 +10,7 @@ import (
 // these need no usage.
 type usage struct {
 	id   string
-	last storage.Offset // offset of its latest record
+	last storage.Offset // the log offset of the entity's latest record
 	size int            // bytes in memory
 	used time.Time      // when a request last used it; zero: not since it was loaded
 

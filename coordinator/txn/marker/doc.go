@@ -22,8 +22,9 @@
 //
 // Consumers with isolation.level=read_committed cannot read beyond a missing marker. So the Sender gives up a partition
 // only if several successive answers say that it does not exist (absencesNeeded, absenceInterval). An unknown leader or a
-// broker without a response is not enough. Even these answers prove no deletion, because a broker that has just started
-// may not know its topics. So the node stores the markers of PartitionsDeleted, and sends them if the partition returns.
+// broker without a response is not enough. Even repeated answers do not prove that the partition was deleted, because a broker
+// that has just started may not know its topics. So the node stores the markers of the partitions that the Sender gives up
+// (PartitionsDeleted), and sends them if a partition returns.
 //
 // All other markers are retried until they succeed. The time between attempts grows, and the leader is looked up each
 // time. Each broker gets its own requests, one at a time, so a slow broker does not delay others. The next request

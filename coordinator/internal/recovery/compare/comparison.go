@@ -46,7 +46,7 @@ type Comparison struct {
 	froze    chan struct{}   // RetireProducers signals it, so that Run resolves the restored transactions
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
 
-	hasSearched atomic.Bool // all transactions in doubt are stored: see SearchDoubts
+	hasSearched atomic.Bool // true once all transactions in doubt are stored: see SearchDoubts
 	deciding    sync.Mutex  // held while the transactions in doubt change
 
 	unwritten        unwrittenLog

@@ -45,9 +45,9 @@ func (e *evidence) latestEpoch() txn.Epoch {
 // provesRestore reports whether a partition has seen a producer epoch that kcoord's log cannot have given out. That proves that
 // the log was restored.
 //
-// The epoch right after the logged one needs more care. In transaction version 1, the markers of an abort may carry that epoch,
-// and a downgrade removes this fact from the logged record. So that epoch proves a restore only if the partition has records with
-// it.
+// The epoch right after the logged one needs more care. In transaction version 1, the markers of an abort may carry that epoch.
+// After a downgrade, the logged record no longer shows whether they did. So that epoch proves a restore only if the producer has
+// written records to the partition in that epoch.
 func (e *evidence) provesRestore() bool {
 	mayBeAbort := e.logged.Version == 0 && e.status() != state.Empty
 	return e.some(func(p marker.PartitionState) bool {

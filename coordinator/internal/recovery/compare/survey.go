@@ -32,8 +32,8 @@ func (c *Comparison) compare(ctx context.Context) error {
 		}
 		cases, _ = c.casesOf(logged, survey)
 	}
-	// Raise the coordinator epoch only after the producers are retired. An epoch below the one in the brokers' markers proves a
-	// restore, and raising it destroys that proof.
+	// Raise the coordinator epoch only after the producers are retired. If kcoord's coordinator epoch is below the one in the
+	// brokers' markers, that proves a restore. Raising the epoch destroys this proof.
 	if err := c.o.Markers.ExceedEpoch(latestCoordinatorEpoch(logged, survey)); err != nil {
 		return err
 	}

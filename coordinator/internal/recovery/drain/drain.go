@@ -2,13 +2,14 @@
 // an abort under transaction version 1 must assume that a record can still reach the partitions after the marker. If kcoord lacks
 // the right to ask those partitions for such records, it then has to end the producer's epoch.
 //
-// A drain holds back new writes, and waits for the responses to the others, including those that followers have forwarded.
-// Then it stores the proof: the coordinator epoch, and the producers whose records may still arrive.
+// A drain holds back new writes, and waits for the responses to the writes in flight, including those that followers have
+// forwarded. Then it stores the proof: the coordinator epoch, and the producers whose records may still arrive.
 //
 // A proof is true only until the next write is admitted:
 //
 //   - It counts only for the next coordinator epoch. In all releases, each start and each leader durably raises that epoch
-//     before it serves. So the first successor uses the proof up, even if it crashes or knows no proofs.
+//     before it serves. So the proof is void after the first successor, even if that successor crashes, or runs a release that
+//     does not read proofs.
 //   - It counts only for the first machine of each shard, because a shard forgets its writes when it fails.
 //   - If the node goes on after a drain, it durably deletes the proof before it admits a write.
 //   - A restore retires all producers, whatever the proof says.
@@ -35,8 +36,8 @@ import (
 const (
 	// maxPause is the longest pause before a drain repeats a check, or retries a write that has failed.
 	maxPause = 50 * time.Millisecond
-	// storeTimeout limits the wait for storing the result of a drain, so that a slow disk cannot delay a shutdown or a transfer
-	// of the leadership for longer.
+	// storeTimeout limits the wait for storing the result of a drain. It keeps a slow disk from delaying a shutdown or a handover
+	// for long.
 	storeTimeout = time.Second
 )
 

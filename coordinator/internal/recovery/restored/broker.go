@@ -67,8 +67,8 @@ func (c *Comparer) mayBeMirrored(ctx context.Context, own ownGroup) bool {
 	return live == nil || errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
-// offsetsAtBroker returns the offsets from which consumers would continue at the broker. It fails if the broker hides one of the
-// topics in own, which lists kcoord's offsets.
+// offsetsAtBroker returns the offsets from which consumers would continue at the broker. The argument own lists kcoord's offsets.
+// offsetsAtBroker fails if the broker omits one of their topics because kcoord's account lacks the right to see it.
 func offsetsAtBroker(ctx context.Context, broker kmsg.Requestor, id string, own []cluster.Offset, s cluster.Stability) ([]cluster.Offset, error) {
 	there, err := cluster.FetchGroup(ctx, broker, id, s)
 	if err != nil {

@@ -44,7 +44,7 @@ type Comparer struct {
 	hasNames [2]atomic.Bool
 	lackedAt [2]atomic.Pointer[time.Time]
 
-	warnedAt sync.Map // by message: a time.Time
+	warnedAt sync.Map // maps each warning message to the time.Time at which it was last logged
 }
 
 // Around returns a Mover for the groups or for the transactional ids. It handles this package's phases itself, and passes all
@@ -121,9 +121,9 @@ func (c *Comparer) uncompared(name entity.Name, why error) ownership.Owner {
 
 var errUnreadable = errors.New("it has records that cannot be read")
 
-// mayHaveNames returns false if the brokers have never had a group, or a transactional id, depending on the kind. Asking them
-// about one would make them create their internal topic, which may never succeed. A false result is cached only briefly, because
-// a broker may be starting.
+// mayHaveNames returns false if the brokers have never had an entity of the given kind (group or transactional id). Asking the
+// brokers about such an entity would make them create their internal topic, which may never succeed. A false result is cached
+// only briefly, because a broker may be starting.
 func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, error) {
 	if c.hasNames[kind].Load() {
 		return true, nil

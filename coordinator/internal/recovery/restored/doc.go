@@ -25,8 +25,8 @@
 // For each group, the mirror keeps a record of the offsets that it has copied to the broker. That record shows which offsets are
 // newer:
 //
-//   - An offset at the broker that the record lacks was written after the log ended. If it is lower than the restored offset, it
-//     always counts. A higher one may come from a bypass, so it counts only if its commit time is also after the end of the log.
+//   - An offset at the broker that the record lacks was written later than the record. If it is lower than the restored offset,
+//     it always counts. A higher one may come from a bypass, so it counts only if its commit time is after the end of the log.
 //   - A lower offset that the record lists is a lagging copy if its commit time matches the mirror's write. With any other time,
 //     it counts as a reset.
 //   - A restored offset that the broker lacks stays, because it may have expired there.

@@ -38,8 +38,8 @@ func (c *Comparer) compareGroup(ctx context.Context, name entity.Name, p past) (
 	case errors.Is(err, kerr.InvalidGroupID):
 		return ownership.Kcoord, nil
 	case isDenied(err) && (own.Record == nil && !p.wasMoving || c.Mirror.IsTurnedOff()):
-		// kcoord's account is denied access to the group at the broker. The comparison can be skipped if the account has never
-		// reached the group there, because kcoord then cannot have changed the broker's copy.
+		// The broker denies kcoord's account access to the group. Skip the comparison if the mirror is turned off. Also skip it
+		// if the account has never reached the group at the broker, because kcoord then cannot have changed the broker's copy.
 		return c.uncompared(name, err), nil
 	case err != nil:
 		return ownership.Nobody, err
@@ -119,8 +119,8 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
 		return slices.DeleteFunc(mirror.SinceBypass(own.Record, differing), isNotLower), false, nil
 	}
-	// The broker's offsets are newer only if they were committed after both the group's latest commit and the mirror's latest
-	// write. The mirror's write can be the later of the two, and still carry an older offset.
+	// Compare the broker's commit time with the later of two times: the group's latest commit, and the mirror's latest write. The
+	// mirror's write can come after that commit, and still carry an older offset.
 	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
 	if p.isLatest && len(unnoted) == 0 {
