@@ -20,8 +20,8 @@ type assignments struct {
 	took    LoadTimes
 }
 
-// assignmentWorkers leaves half of the processors to requests. With at least two workers, one slow group does not delay
-// the assignments of the others.
+// assignmentWorkers returns the number of workers, which leaves half of the processors free for requests. There are at least two
+// workers, so that one slow group does not delay the assignments of the others.
 func assignmentWorkers() int { return max(2, runtime.GOMAXPROCS(0)/2) }
 
 // add queues an assignment. It supersedes an earlier one of the group that has not started.

@@ -2,8 +2,8 @@ package coordinator
 
 import "context"
 
-// BeginShutdown answers the requests that wait for the end of an earlier transaction. Later requests get their answer without
-// waiting. Call it before the clients' connections are drained.
+// BeginShutdown answers the requests that wait for the end of an earlier transaction. From then on, such requests get their
+// answer without waiting. Call it before the clients' connections are drained.
 func (n *Node) BeginShutdown() { n.retries.close() }
 
 // DrainWrites prepares an orderly stop or a transfer of the leadership. It holds back new transactional writes, and waits for

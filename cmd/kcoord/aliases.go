@@ -14,8 +14,8 @@ type flagAlias struct {
 	flags       []string // kcoord's flags that the alias stands for
 	placeholder string   // if set, the alias applies only to flags whose placeholder contains this text
 	command     string   // if set, the alias applies only to this command
-	argument    string   // the alias stands for a command's first positional argument if that has this name
-	patternsOf  []string // under these parent commands, the alias's value becomes a pattern that matches only that name
+	argument    string   // if a command's first positional argument has this name, the alias stands for that argument
+	patternsOf  []string // under these parent commands, the alias also stands for a pattern argument that matches only its value
 }
 
 var flagAliases = []flagAlias{

@@ -15,9 +15,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// runningProblems asks the running kcoord for two kinds of problems: those that suggest kcoord check, and nodes that do not
-// respond. It returns them as warnings, because the exit code is only about the planned settings. It ignores a kcoord that has
-// another upstream. If kcoord refuses the caller, it returns a warning about the refusal instead.
+// runningProblems asks the running kcoord for two kinds of problems: those whose advice is to run kcoord check, and nodes that do
+// not respond. It returns them as warnings, because the exit code is only about the planned settings. It ignores a kcoord that
+// has another upstream. If kcoord refuses the caller, it returns a warning about the refusal instead.
 func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
 	var status *adminpb.DescribeStatusResponse
 	var refusal *grpcstatus.Status

@@ -94,7 +94,7 @@ func (l commandLine) longFlag(word string) (name string, takesValue bool) {
 	if f := findFlag(l.command, word); f != nil {
 		return "--" + f.Name, !f.IsBool()
 	}
-	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // a hidden flag without a value
+	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // --percent-encoded is hidden, and takes no value
 }
 
 func (l commandLine) lacksCommand() bool {
@@ -195,7 +195,7 @@ func (l commandLine) checkFamily(app *kong.Node) error {
 			return usererror.Errorf("unknown flag %s, did you mean %q?", name, "kcoord "+command)
 		}
 	}
-	for _, c := range l.command.Children { // Kafka's tools have flags such as --list
+	for _, c := range l.command.Children { // suggest a subcommand for a flag of the same name, such as --list in Kafka's tools
 		if slices.ContainsFunc(l.flags, func(flag string) bool { return flag == "--"+c.Name && findFlag(l.command, flag) == nil }) {
 			return usererror.Errorf("unknown flag --%s, did you mean %q?", c.Name, "kcoord "+c.Path())
 		}

@@ -135,7 +135,7 @@ func printCommands(ctx *kong.Context, sections []helpSection) error {
 // putOwnFlagsFirst moves the flags that many commands share into a section of their own, which kong prints last.
 func putOwnFlagsFirst(command *kong.Node) {
 	shared := []string{"output", "config", "properties", "set", "log-level", "log-format", "help", "version"}
-	if callsAPI(command) { // otherwise --admin is an address at which the command listens
+	if callsAPI(command) { // in other commands, --admin is the address to listen on
 		shared = append(shared, "admin", "tls", "tls-ca", "tls-cert", "tls-key", "tls-fingerprint")
 	}
 	for parent := command.Parent; parent != nil; parent = parent.Parent {

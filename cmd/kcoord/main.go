@@ -84,7 +84,7 @@ func run(args []string) int {
 	if err != nil {
 		return cli.PrintError(err)
 	}
-	// The demo always cleans up after an interrupt. That takes about a second.
+	// A second signal does not end the demo, because the demo must always clean up. That takes about a second.
 	ctx, stop := signalContext(call.Selected().Name != "demo")
 	defer stop()
 	call.BindTo(ctx, (*context.Context)(nil))

@@ -99,7 +99,7 @@ func (p *placeTopicsCommand) logIn(ctx context.Context, site *check.Site) error 
 	if err != nil {
 		return err
 	}
-	if p.BootstrapServer == "" { // the file's addresses come last, because they may be those of sidecars
+	if p.BootstrapServer == "" { // try the addresses from --command-config last, because they may be those of sidecars
 		operator.Addresses = append([]string{site.Address()}, operator.Addresses...)
 	}
 	conn, err := operator.Connect(ctx)

@@ -41,7 +41,7 @@ func (d *recordDecodeCommand) Run() error {
 	return decodeLines(in, os.Stdout)
 }
 
-// recordsLimit allows any number of lines, because only one is in memory at a time.
+// recordsLimit limits the length of a line, but not the number of lines, because only one line is in memory at a time.
 var recordsLimit = textfile.Limit{LineBytes: 64 << 20}
 
 func decodeLines(in io.Reader, out io.Writer) error {

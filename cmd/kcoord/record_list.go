@@ -27,7 +27,7 @@ type recordListCommand struct {
 	TransactionalID *string `placeholder:"NAME" help:"Print the record of this transactional id."`
 	cli.AdminFlags
 
-	Name *string `arg:"" optional:""` // only for the error that shows the right command
+	Name *string `arg:"" optional:""` // accepted only so that the error can show the right command
 }
 
 // BeforeReset hides the argument Name from the help, because kong ignores the struct tag "hidden" on positional arguments.

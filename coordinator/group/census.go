@@ -10,7 +10,7 @@ type Kind struct{ Protocol, State string }
 
 // Census adds the groups of the shard to c. It visits every group, so it must not be called often.
 func (m *Machine) Census(c Census) {
-	var previous Kind // the kind of the last n groups, which are added to c together because that is faster
+	var previous Kind // the kind of the last n groups; adding them to c in one go is faster
 	n := 0
 	for e := range m.dir.Unsorted() {
 		if !e.exists() {

@@ -15,7 +15,7 @@ const pathsFile = "client-paths"
 
 // WorkedPaths returns the steps that RememberPaths has stored. It returns nil if they were stored for other listeners.
 func WorkedPaths(folder, listeners string) []string {
-	text, _ := os.ReadFile(filepath.Join(folder, pathsFile)) // a new folder has none
+	text, _ := os.ReadFile(filepath.Join(folder, pathsFile)) // a new folder does not have the file
 	if steps, isSame := strings.CutPrefix(string(text), listeners+"\n"); isSame {
 		return strings.Split(strings.TrimSuffix(steps, "\n"), "\n")
 	}

@@ -67,9 +67,9 @@ func RememberAuthorizer(folder string, mayHave bool) error {
 	return remember(folder, authorizerKey, strconv.FormatBool(mayHave))
 }
 
-// HadHostACLs reports whether an ACL named a host at kcoord's latest read. It returns nil if kcoord has never read the ACLs.
+// HadHostACLs reports whether any ACL named a host when kcoord last read the ACLs. It returns nil if kcoord has never read them.
 func HadHostACLs(folder string) *bool {
-	meta, _ := readMeta(folder) // empty after an error
+	meta, _ := readMeta(folder) // after an error, meta is empty
 	if had, err := strconv.ParseBool(meta[hostACLsKey]); err == nil {
 		return &had
 	}

@@ -87,8 +87,8 @@ func RememberPrefersCluster(folder string, prefers bool) error {
 	return os.Remove(file)
 }
 
-// firstEpoch is the value above which the coordinator epochs of a new folder begin. It has nine digits, so that epochFile keeps
-// its length and can be changed in place on a full disk: see overwrite.
+// firstEpoch is the base for the coordinator epochs of a new folder: they begin just above it. It has nine digits, so that
+// epochFile keeps its length and can be changed in place on a full disk: see overwrite.
 const firstEpoch = 100_000_000
 
 // NextEpoch stores and returns a new coordinator epoch. It is higher than both the stored epoch and the argument seen. Brokers
@@ -100,7 +100,7 @@ func NextEpoch(folder string, seen int32) (int32, error) {
 	}
 	file, text := filepath.Join(folder, epochFile), formatNumber(int(next))
 	err = writeDurably(file, text)
-	withoutChecksum := strconv.Itoa(int(next)) + "\n" // an older release's file has no checksum, so only this text has its length
+	withoutChecksum := strconv.Itoa(int(next)) + "\n" // overwrite must keep the file's length, and an older release's file has no checksum
 	if diskspace.IsNoSpace(err) && (overwrite(file, text) == nil || overwrite(file, withoutChecksum) == nil) {
 		return next, nil
 	}

@@ -10,7 +10,7 @@ import (
 // Protect removes other users' permissions on kcoord's subfolders. New files are private anyway, because of kcoord's umask. The
 // data folder itself keeps its mode, because it may have other uses.
 func Protect(folder string) (failed error) {
-	kept, _ := fs.Glob(os.DirFS(folder), LogFolder+".*") // logs that a restore has set aside
+	kept, _ := fs.Glob(os.DirFS(folder), LogFolder+".*") // old logs that a restore has renamed and kept
 	for _, name := range append(kept, LogFolder, DowngradesFolder, EmbeddedFolder) {
 		path := filepath.Join(folder, name)
 		info, err := os.Stat(path)

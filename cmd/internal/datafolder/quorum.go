@@ -27,7 +27,7 @@ type Membership struct {
 	Static        bool // the setting quorum.voters lists the voters
 	InitialVoters []Voter
 
-	Joins bool // with Static: this node joins a quorum that already exists
+	Joins bool // only with Static: the quorum is expected to exist already
 }
 
 // Voters returns the first voters as meta.properties has them: a list, or "standalone", "static" or "none".

@@ -191,7 +191,7 @@ func keepEpoch(folder string, epoch int32) error {
 	return writeDurably(filepath.Join(folder, epochFile), formatNumber(int(epoch)))
 }
 
-// StoredEpoch returns the coordinator epoch in a data folder's file, or 0. The log of a quorum may have a higher one.
+// StoredEpoch returns the coordinator epoch in a data folder's epochFile, or 0. The log of a quorum may have a higher epoch.
 func StoredEpoch(folder string) int32 {
 	text, _ := readNumber(filepath.Join(folder, epochFile))
 	stored, _ := strconv.ParseInt(text, 10, 32)

@@ -22,8 +22,8 @@ const (
 	partTimeout = 8 * time.Second
 	// surveyInterval is the shortest pause between two surveys while kcoord computes the lag.
 	surveyInterval = 200 * time.Millisecond
-	// freshPatience is how long a Reader waits for kcoord to compute new findings, if the available findings date from before the
-	// read began.
+	// freshPatience is how long a Reader waits for new findings if the available ones were computed before its read began. It is
+	// also how long a Reader waits for a running search for hanging transactions.
 	freshPatience = time.Second
 	// restartPatience is how long a Reader waits for complete findings. They may be incomplete for a moment, because a broker's
 	// partitions are unreachable while the broker or its sidecar restarts.
@@ -97,7 +97,7 @@ func (a *answers) conditions() []*adminpb.NodeCondition {
 func (a *answers) spansElection() bool {
 	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.inDoubt.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
 	if a.quorum.resp.GetLeaderId() < 0 {
-		return a.node.GetCondition().GetProblem() == "" // a node without a problem still had a leader at the first call
+		return a.node.GetCondition().GetProblem() == "" // if the node reported no problem, it still had a leader at the first call
 	}
 	return slices.ContainsFunc(errs, admin.IsLeaderChange)
 }

@@ -30,7 +30,7 @@ type HangingSearch struct {
 	done   chan struct{} // closed when the running search ends; nil if none runs
 	next   time.Time
 	latest hanging
-	at     time.Time // when the search that produced latest ended
+	at     time.Time // when the latest successful search ended
 }
 
 // hanging is the result of a search.
@@ -98,7 +98,7 @@ func (h *HangingSearch) search(api cli.API) {
 		return err
 	})
 	pause := min(max(searchFactor*time.Since(began), minSearchPause), maxSearchPause)
-	if a.err != nil { // retry soon: the search has probably only waited for a broker or a leader
+	if a.err != nil { // retry soon: a failed search has probably spent its time waiting for a broker or a leader
 		pause = minSearchPause
 	} else if len(a.resp.GetNotAsked()) > 0 { // search rarely, because the brokers log each denied query
 		pause = maxSearchPause

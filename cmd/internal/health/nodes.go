@@ -122,7 +122,8 @@ func listenerProblems(a *answers) []*adminpb.Problem {
 		strings.Join(slices.Compact(names), ", "))}
 }
 
-// othersProblems returns the problems of other nodes that have lasted longer than a restart.
+// othersProblems returns the readiness problems of other nodes, if they have lasted longer than a restart takes. It omits a
+// problem that this node reports too.
 func othersProblems(a *answers) (all []*adminpb.Problem) {
 	for _, n := range a.others {
 		c := n.condition

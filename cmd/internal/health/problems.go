@@ -93,8 +93,8 @@ func doubtProblems(list *adminpb.ListInDoubtResponse) []*adminpb.Problem {
 		"A restore has left %s in doubt. Consumers with read_committed wait until you run kcoord txns commit or kcoord txns abort --in-doubt", count(n, "transaction")))}
 }
 
-// refusalProblems reports refused commits and refused old clients. It omits the commits if each affected group already has a
-// finding about them.
+// refusalProblems reports refused commits and refused old clients. It omits the refused commits if each affected group already
+// has a finding about them.
 func refusalProblems(a *answers) (all []*adminpb.Problem) {
 	if countRefused(a) > len(refusedInFindings(a.survey.resp)) {
 		checks := a.memberChecks.resp.GetChecks()
@@ -144,8 +144,8 @@ func markerWait(t *adminpb.DescribedTransaction, now time.Time) (_ time.Duration
 	return waited, isDecided && !t.GetAtBroker() && t.GetPending() != "" && waited >= longMarkerWait
 }
 
-// longTransactions returns a problem for the oldest transaction at kcoord, and one for the oldest at the broker, if they have
-// been open for at least longOpen.
+// longTransactions checks the oldest open transaction at kcoord, and the oldest at the broker. It returns a problem for each that
+// has been open for at least longOpen. It skips a transaction whose markers are overdue, because waitingMarkers reports that.
 func longTransactions(open *adminpb.ListOpenTransactionsResponse, now time.Time) (all []*adminpb.Problem) {
 	own, atBroker := open.GetTransactions(), open.GetBrokerTransactions()
 	for _, t := range slices.Concat(own[:min(len(own), 1)], atBroker[:min(len(atBroker), 1)]) {

@@ -54,7 +54,7 @@ func (s summary) noteUnknown(part, reason string) {
 	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})
 }
 
-// addDoubts records in the status if the transactions in doubt could not be listed. A leader of release 0.7.0 can never list
+// addDoubts adds a note to the status if the transactions in doubt could not be listed. A leader of release 0.7.0 can never list
 // them. That case goes into NotVerified instead of Unknown, so that a quorum stays healthy during an upgrade.
 func (s summary) addDoubts(a *answers) {
 	if admin.IsOldLeader(a.inDoubt.err) {

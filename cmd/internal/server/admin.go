@@ -19,8 +19,8 @@ const (
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
 	// strangerPatience is the time after which an unauthenticated connection can be evicted in favor of a waiting one. It must be
-	// short, because the waiting connection looks silent, and during a flood kcoord first closes the connection that has been
-	// silent longest.
+	// short, or a flood would close the waiting connection. A connection looks silent while it waits, and at the connection limit
+	// kcoord closes the one that has been silent longest.
 	strangerPatience = 250 * time.Millisecond
 )
 

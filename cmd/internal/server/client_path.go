@@ -23,7 +23,7 @@ import (
 // watchClientPath keeps testing whether a client can reach the coordinator, until the shutdown.
 func (s *server) watchClientPath() {
 	var listeners []clientpath.Listener
-	security := "#" // stored steps are valid only for these settings: with others, a working listener may refuse kcoord's account
+	security := "#" // the stored steps depend on the security settings, which decide whether a listener admits kcoord's account
 	for _, l := range s.clientListeners {
 		listeners = append(listeners, s.pathListener(l))
 		security += fmt.Sprintf(" %s:%s:%t", l.Name, l.config.Protocol, l.config.SSL.ChecksClients())
@@ -72,7 +72,7 @@ func (s *server) pathListener(l *clientListener) clientpath.Listener {
 		p.Advertised = s.quorum.addresses[l.Name].String()
 	}
 	var a upstream.Account
-	var tlsErr, saslErr error // these errors fail only the connection test, not kcoord's start
+	var tlsErr, saslErr error // settings that do not suit this listener fail only the connection test, not kcoord's start
 	settings := account.ThroughSidecar(l.config.Upstream, l.config)
 	if settings.Protocol.HasTLS() {
 		a.TLS, tlsErr = account.Unverified(settings.SSL, s.openStores)

@@ -18,7 +18,8 @@ const conditionTimeout = 2 * time.Second
 
 var errSlowBroker = fmt.Errorf("the broker has not responded within %s", conditionTimeout)
 
-// conditionReader returns a function that describes this node for kcoord status. Its calls share a few connections.
+// conditionReader returns a function that describes this node for kcoord status. All calls of that function share a few
+// connections to the brokers.
 func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition {
 	sender, disconnect := s.upstream.Sender()
 	s.onClose(func(context.Context) error { disconnect(); return nil })

@@ -109,8 +109,8 @@ func (s *server) metricsHandler(broker *admin.Broker) metricsHandler {
 	return metrics
 }
 
-// monitoringRoutes returns the routes for metrics, health checks and profiles. The checks return why /livez and /readyz
-// fail, or nil. The function warning returns a less serious problem, or "".
+// monitoringRoutes returns the routes for metrics, health checks and profiles. The functions checkAlive and checkReady return why
+// /livez and /readyz fail, or nil. The function warning returns a less serious problem, or "".
 func monitoringRoutes(metrics, profiles http.Handler, checkAlive, checkReady func() error, warning func() string) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)

@@ -13,8 +13,9 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// watchIsolation checks until the shutdown whether the quorum works without this sidecar. /livez reports such isolation, but
-// systemd does not ask /livez. So with kcoord's systemd drop-ins, an isolated sidecar exits.
+// watchIsolation keeps checking whether this sidecar is isolated, which means that the quorum works without it. The check runs
+// until the shutdown. /livez reports isolation, but systemd does not ask /livez. So with kcoord's systemd drop-ins, an isolated
+// sidecar exits.
 func (s *server) watchIsolation() {
 	if s.quorum == nil || !s.isSidecar() {
 		s.isolation.Skip()

@@ -16,7 +16,7 @@ var (
 )
 
 // manyGroups is the number of groups above which writeActivity skips groups without members, because their series would more than
-// double a scrape. It skips none if the operator has asked for metrics of single partitions.
+// double the size of a scrape. writeActivity skips no group if the operator has asked for per-partition metrics.
 const manyGroups = 100_000
 
 // writeActivity writes the members, the state and the committed offsets of groups.

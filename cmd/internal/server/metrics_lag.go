@@ -147,7 +147,8 @@ func writeCounts(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, count func(la
 
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// labelOf escapes the id of a group. The result is false if the id is no UTF-8, because Prometheus would refuse the whole page.
+// labelOf escapes a group id for use as a label value. isValid is false if the id is not valid UTF-8, which would make Prometheus
+// refuse the whole scrape.
 func labelOf(id string) (_ string, isValid bool) {
 	for _, c := range []byte(id) {
 		if c <= '"' || c == '\\' || c >= utf8.RuneSelf {

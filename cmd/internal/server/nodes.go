@@ -24,7 +24,7 @@ type nodes struct {
 	// coordinator refuses requests by itself. The admin API uses it only after this process has led.
 	latest atomic.Pointer[coordinator.Node]
 	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
-	marker atomic.Pointer[backup.Marker]    // marks backups in the log of the latest coordinator
+	marker atomic.Pointer[backup.Marker]    // writes the record that marks a backup to the latest coordinator's log
 }
 
 // openNode opens a coordinator. The caller sets the options that concern storage.

@@ -41,7 +41,7 @@ type quorumNode struct {
 	finalized      atomic.Pointer[upgrade.Finalized] // read from this node's log
 	leaderInfo     atomic.Pointer[parsedInfo]
 	standbys       atomic.Pointer[[]kafka.Peer]
-	reportedSilent []int32 // the silent voters, as the last followed leader reported them; only watch uses this field
+	reportedSilent []int32 // the silent voters according to the last leader that this node followed; only watch uses this field
 
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
 	workingPorts                 *workingPorts // only for gateways
@@ -132,9 +132,9 @@ func (q *quorumNode) fail(err error) {
 	q.s.fail(err)
 }
 
-// serve serves the quorum port. Call it as the last step of the startup, because the shutdown runs in reverse order. serve
-// registers the handover of the leadership, which must come first in the shutdown, so that clients find the next leader while
-// this node drains.
+// serve serves the quorum port, and registers the handover of the leadership as a step of the shutdown. Call it last in the
+// startup, because the shutdown runs in reverse order. The handover must come first there, so that clients find the next leader
+// while this node drains.
 func (q *quorumNode) serve(a *admin.Server) {
 	calls, forwarded := q.port.Listener(controller.Calls), q.port.Listener(controller.Admin)
 	go q.serveFollowers(calls)
@@ -143,8 +143,8 @@ func (q *quorumNode) serve(a *admin.Server) {
 	q.s.onClose(func(ctx context.Context) error { q.handOver(ctx); return nil })
 }
 
-// toolBrokers returns the connections to brokers with which the quorum port authenticates Kafka's tools. Tools log in as they
-// would on the first listener with SASL, or on the first one with mutual TLS.
+// toolBrokers returns how the quorum port connects to the brokers to authenticate Kafka's tools. Tools log in as they would on
+// the first listener with SASL, or on the first listener with mutual TLS.
 func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	b.HostACLs = q.s.upstream.HostACLs
 	for _, l := range slices.Backward(q.s.clientListeners) {

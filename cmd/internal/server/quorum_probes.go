@@ -34,7 +34,7 @@ func (i info) allPorts() map[string]map[int32]proxy.Address {
 	return all
 }
 
-// portsClosedSince returns the ports that earlier lists, but that are not open in i.
+// portsClosedSince returns the ports that the argument earlier lists, whether open or closed, and that are not open in i.
 func (i info) portsClosedSince(earlier info) map[string]map[int32]proxy.Address {
 	closed := earlier.allPorts()
 	for listener, ports := range closed {

@@ -87,9 +87,9 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 // Role implements kafka.Quorum.
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
-// maxElection is how long FindCoordinator waits for the next leader. It is also a part of electionWait. An election in a busy
-// quorum can take longer. But the wait must be short, because it also delays the requests for the brokers while the quorum has no
-// majority.
+// maxElection is how long FindCoordinator waits for the next leader. An election in a busy quorum can take longer. But the wait
+// must be short, because it also delays the requests for the brokers while the quorum has no majority. electionWait includes this
+// time too.
 const maxElection = 2 * time.Second
 
 // AwaitLeader implements kafka.Quorum.
@@ -147,7 +147,7 @@ func (q *quorumNode) serveFollowers(l net.Listener) {
 }
 
 func (q *quorumNode) serveFollower(nc net.Conn) {
-	// Wait briefly for this node's coordinator to open, because followers learn about a new leader before that.
+	// Wait briefly for this node's coordinator to open. Followers learn about a new leader before its coordinator is open.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	r, leads := q.roles.await(ctx, func(r *role) bool { return r.node != nil })
 	cancel()
@@ -200,7 +200,7 @@ func (q *quorumNode) leaderToFollow() (string, storage.Term) {
 }
 
 const (
-	// sessionBackoff is the pause between two sessions with the same leader.
+	// sessionBackoff is how long a follower waits before it reconnects to the same leader.
 	sessionBackoff = 50 * time.Millisecond
 	// forwardGrace is how long forwarded admin calls may outlast their term. A call that transfers the leadership is answered
 	// only after the term has ended.

@@ -172,9 +172,9 @@ func votersToRoute(s quorum.Status) (voters []info, agrees bool) {
 	return voters, true
 }
 
-// routes assigns each broker on a listener to a voter's port, and returns these addresses. A broker normally goes to the voter at
-// the index broker id modulo the number of voters. If that voter has no port for the broker, the broker goes to another voter
-// that has one. Such brokers are spread over the other voters.
+// routes assigns each broker on a listener to a voter's port, and returns these addresses. A broker normally goes to voters[id %
+// len(voters)], where id is the broker's id. If that voter has no port for the broker, the broker goes to another voter that has
+// one. Such brokers are spread over the other voters.
 func routes(voters []info, listener string) map[int32]proxy.Address {
 	candidates := map[int32][]proxy.Address{}
 	for _, v := range voters {

@@ -20,7 +20,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/clienthost"
 )
 
-// requestReload lets the goroutine of Run reload the settings, and waits for the outcome.
+// requestReload asks the goroutine of Run to reload the settings, and waits for the outcome.
 func (s *server) requestReload(ctx context.Context) (*adminpb.ReloadSettingsResponse, error) {
 	answer := make(chan *adminpb.ReloadSettingsResponse, 1)
 	select {
@@ -157,7 +157,7 @@ func (s *server) followBrokers(b config.Brokers) {
 // logDifferences logs the differences from the brokers' settings that have begun, changed or ended.
 func (s *server) logDifferences() {
 	before := s.differences
-	if !s.config.WatchesOnly { // the limits concern only clients
+	if !s.config.WatchesOnly { // these settings matter only for clients, and watch-only mode has none
 		s.differences = slices.Concat(s.current.Differences(s.brokers), s.current.HiddenRetention(s.brokers))
 	}
 	for _, d := range s.differences {

@@ -72,10 +72,10 @@ type server struct {
 
 	followedFiles chan config.BrokersFile // see clearPort
 	failed        chan error              // errors that end the process
-	instance      string                  // the id by which kcoord's commands recognize this process: random, or the same for all nodes of a quorum
+	instance      string                  // identifies this kcoord to its commands: a random id, or in a quorum an id that all nodes share
 	listening     atomic.Bool             // true while kcoord accepts Kafka clients
 	closers       []func(context.Context) error
-	coreClosers   int // how many of the first closers belong to storage, the broker and the coordinator
+	coreClosers   int // the number of leading entries in closers that close storage, the broker and the coordinator
 
 	isScopeNoted atomic.Bool               // see noteFeaturesScope
 	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
@@ -168,7 +168,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 		select {
 		case <-judged:
 			judged = nil
-			if s.isolation.Check() == nil || !s.systemd.stopsBroker { // otherwise the process is about to exit
+			if s.isolation.Check() == nil || !s.systemd.stopsBroker { // do not report ready if the sidecar is isolated and about to exit
 				s.systemd.ready()
 			}
 		case <-tick.C:

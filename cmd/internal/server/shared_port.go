@@ -195,7 +195,7 @@ func (s *server) followTLS(l *clientListener, file config.BrokersFile) error {
 func (s *server) noteFollowedFile(file config.BrokersFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if followed, err := s.current.FollowTLS(file); err == nil { // followTLS has accepted the same values
+	if followed, err := s.current.FollowTLS(file); err == nil { // should not fail, because followTLS has accepted the same values
 		s.current = followed.Follow(s.brokers)
 	}
 }

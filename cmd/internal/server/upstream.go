@@ -25,7 +25,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	}
 	o.HasNoClients, o.WatchAuthorizer = s.config.WatchesOnly, s.config.AuthorizesIfNeeded()
 	o.WatchHostACLs = (o.WatchAuthorizer || s.config.Authorize) && !s.config.WatchesOnly && !s.isEmbedded
-	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // so that groups work after a start without a broker
+	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // so that groups work even if the broker is down when kcoord starts
 	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
 	o.HadHostACLs = datafolder.HadHostACLs(s.config.Data)
 	o.OnHostACLs = func(areAny bool) error { return datafolder.RememberHostACLs(s.config.Data, areAny) }
@@ -42,7 +42,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	}
 	o.OnConnect = func() {
 		s.brokerSettings.Wake()                       // the broker may have restarted
-		if node := s.nodes.open.Load(); node != nil { // otherwise the node gets producer ids when it opens
+		if node := s.nodes.open.Load(); node != nil { // a coordinator that is not open yet gets its producer ids when it opens
 			node.RenewProducerIDs()
 		}
 	}

@@ -44,7 +44,7 @@ func (c cause) Undo() string {
 			verb = "upgrade"
 		case u.Name == mv.KRaftVersion.String(), u.Name == mv.FeatureName && mv.MetadataChanged(versionOf(before), versionOf(u.Level)):
 			return fmt.Sprintf("not possible: Kafka refuses to lower %s from %d to %d", u.Name, u.Level, before)
-		case u.Name == mv.FeatureName && u.Level > mv.Latest.Level(): // kcoord does not know this level, so Kafka may refuse to lower it
+		case u.Name == mv.FeatureName && u.Level > mv.Latest.Level(): // kcoord does not know this level, so it cannot tell whether Kafka would lower it
 			return ""
 		case u.Name == mv.FeatureName && mv.IncompatibleBetween(versionOf(u.Level), versionOf(before)) != nil:
 			note = " # not backward compatible: read kcoord's refusal, and then add --unsafe"

@@ -92,7 +92,7 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 	}
 	_, err = g.own.Change(ctx, upgrade.Change{To: to, DryRun: true})
 	switch {
-	case isOnlyIncompatible(err): // no obstacle: only the cluster's versions decide on compatibility (see ownPart)
+	case isOnlyIncompatible(err): // not an obstacle: compatibility is judged by the cluster's versions alone (see ownPart)
 		err = nil
 	case errors.Is(err, mv.ErrLossy), errors.Is(err, upgrade.ErrUnsupported), errors.Is(err, upgrade.ErrRewriting):
 		obstacles, err = obstaclesOf(err), nil

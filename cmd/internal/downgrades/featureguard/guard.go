@@ -43,8 +43,8 @@ type Brokers interface {
 }
 
 const (
-	// pollInterval is how often the guard polls while a request is pending, or while a request waits for a rewrite of kcoord's
-	// records.
+	// pollInterval is how often the Guard checks a pending request, or a rewrite of kcoord's records that delays a request. It is
+	// also how often the Monitor looks at the cluster's feature levels.
 	pollInterval = 250 * time.Millisecond
 	// maxPending is how long the guard waits for the cluster to show the requested levels. After that, it drops the pending
 	// request. By default, a broker stops waiting for the controller after a minute.

@@ -191,7 +191,7 @@ func needOf(cluster *kmsg.ApiVersionsResponse, f mv.Feature, names []string, nou
 		return need
 	}
 	need.Text += "Raise the feature. "
-	if f == mv.TransactionVersion { // after a failed write, a broker blocks the transactional id until it reloads that id
+	if f == mv.TransactionVersion { // advise a restart: after a failed write, a broker blocks the transactional id until it reloads it
 		need.Text += "Then restart the brokers one at a time, because their own transactions may hang and block consumers. "
 	}
 	need.Text += "To lower the feature safely afterwards, send the downgrade through kcoord, which names the steps. The command raises the feature."

@@ -72,7 +72,7 @@ func withVersion(now mv.Target, version mv.Version, levels mv.Levels) mv.Target 
 	return mv.TargetOf(version).At(levels)
 }
 
-// supportedTarget is ownTarget, but an upgrade stops at the highest version that all nodes of the quorum know.
+// supportedTarget is like ownTarget, but an upgrade stops at the highest version that all nodes of the quorum know.
 func (g *Guard) supportedTarget(ctx context.Context, r features.Request) (mv.Target, error) {
 	now := g.own.Finalized().Target()
 	to := ownTarget(now, r)
@@ -86,8 +86,8 @@ func (g *Guard) supportedTarget(ctx context.Context, r features.Request) (mv.Tar
 	return to, nil
 }
 
-// clusterTargets returns the cluster's levels now, and after the downgrades of a request. It fails if a downgrade
-// begins at a level whose records kcoord does not know.
+// clusterTargets returns the cluster's current feature levels, and its levels after the downgrades in a request. It fails if the
+// request lowers a feature from a level that kcoord does not know.
 func clusterTargets(versions *kmsg.ApiVersionsResponse, r features.Request) (from, to mv.Target, err error) {
 	level := features.Level(versions, mv.FeatureName)
 	if level == 0 {

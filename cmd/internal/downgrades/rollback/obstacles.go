@@ -10,8 +10,8 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// groupFeatures lists the features that turn off a kind of group at level 0, each with the resulting effect. Other levels do not
-// affect groups.
+// groupFeatures lists the features that each enable one kind of group, with the effect of lowering the feature to level 0. Other
+// levels do not affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
 
 // When kcoord takes over a group or transactional id, the old records stay at the broker. Clients that use kcoord do not rewrite
@@ -24,7 +24,7 @@ const (
 // RetireIDs is the advice for transactional ids that no producer will use for another commit.
 const RetireIDs = "If an id will not be used again, such as an old one of Kafka Streams, run kcoord txns retire PATTERN"
 
-// remedies has the short forms of clientSteps.
+// remedies has the advice for each effect. The texts are short forms of those in clientSteps.
 var remedies = map[Effect]string{
 	consumerGroupsStop: "Restart their consumers with group.protocol=classic, and start one classic consumer in each empty group. " + giveBackGroups + ".",
 	streamsGroupsStop:  "Stop their applications, and start them with group.protocol=classic when the groups are empty.",
@@ -58,8 +58,8 @@ func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target)
 	}
 	s := NewSurvey(target)
 	if turnsOff(mv.TransactionVersion) {
-		// If the record of a transactional id is too new to decode, the id may have used any transaction version. So count it
-		// too.
+		// Also report the transactional ids whose record is too new to decode, because they may have used any transaction
+		// version.
 		s.judge.writesVersion0, reads[mv.TransactionsLog], caused = true, true, append(caused, idsTooNew, idsLoseData)
 	}
 	// A follower replica differs from its leader only by superseded records that the leader has already compacted away. Such

@@ -21,7 +21,7 @@ type Report struct {
 	Tolerates bool   `yaml:"tolerates"`
 
 	Topics     []Topic `yaml:"topics"`
-	Records    int64   `yaml:"records"` // without markers
+	Records    int64   `yaml:"records"` // the number of records read, not counting transaction markers
 	Superseded int64   `yaml:"superseded"`
 
 	Losses           []Loss            `yaml:"losses"`

@@ -52,7 +52,7 @@ func (s *Survey) clientSteps() (steps []string) {
 	switch {
 	case level > 1:
 		steps = append(steps, s.runFeatures("downgrade --feature transaction.version=1."))
-	case level == 0 && hasIDs: // after a failed write, a broker blocks the transactional id until it reloads that id
+	case level == 0 && hasIDs: // advise a restart: after a failed write, a broker blocks the transactional id until it reloads it
 		steps = append(steps, s.runFeatures("upgrade --feature transaction.version=1, and restart the brokers one after the other."))
 	}
 	switch {

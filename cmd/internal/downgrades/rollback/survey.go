@@ -15,7 +15,7 @@ import (
 
 // Limits that keep a report small.
 const (
-	maxEntities = 100_000 // names in one list
+	maxEntities = 100_000 // the most groups or transactional ids in one list
 	maxExamples = 5
 )
 

@@ -11,12 +11,12 @@ import (
 // Verdict is the conclusion of a report. The values appear in the JSON output.
 type Verdict string
 
-// The verdicts. The first one that applies counts.
+// A report gets the first of these verdicts that applies.
 const (
 	Impossible Verdict = "impossible" // the older release can never start in this cluster
 	Lossy      Verdict = "lossy"
 	Unknown    Verdict = "unknown" // no loss was found, but something was not checked
-	Safe       Verdict = "safe"    // after the report's steps, if it has any
+	Safe       Verdict = "safe"    // the rollback is safe once the operator has done the report's steps, if any
 )
 
 // NoteFeatures reads the cluster's finalized feature levels from a broker's ApiVersions response. If no such response is
@@ -49,7 +49,8 @@ func (s *Survey) NoteUnchecked(reason, advice string) {
 	s.Unchecked = append(s.Unchecked, Unchecked{Text(reason), Text(advice)})
 }
 
-// whyImpossible explains which level of the cluster Kafka refuses to lower, even with --unsafe. It returns "" if there is none.
+// whyImpossible explains why the rollback is impossible: it needs a lower feature level, and Kafka refuses that even with
+// --unsafe. It returns "" if there is no such feature.
 func (s *Survey) whyImpossible() string {
 	switch to := s.target.Version; {
 	case s.from > to && mv.MetadataChanged(to, s.from):
@@ -64,7 +65,7 @@ func (s *Survey) whyImpossible() string {
 	return ""
 }
 
-// highest returns the highest level of a feature with which the older release starts.
+// highest returns the highest level of a feature at which the older release can still start.
 func (s *Survey) highest(f mv.Feature) int16 {
 	if f == mv.EligibleLeaderReplicasVersion && s.target.Version >= mv.V4_0_IV1 {
 		return 1 // Kafka 4.0 supports level 1, although its default is 0

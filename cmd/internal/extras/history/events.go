@@ -80,7 +80,7 @@ func printEntries(a *cli.AdminFlags, resp *adminpb.ListEventsResponse) error {
 	return nil
 }
 
-// formatSeries returns a paragraph about an entry.
+// formatSeries returns a paragraph about one event, or about a series of similar events.
 func formatSeries(s *adminpb.EventSeries) string {
 	const examples = 3
 	e, groups := s.GetEvent(), s.GetGroups()

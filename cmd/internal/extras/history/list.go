@@ -28,8 +28,8 @@ type eventFlags struct {
 	Limit int32  `default:"50" placeholder:"N" help:"Show at most this many events (default: ${default})."`
 }
 
-// eventsRequest asks for a group's changes of offsets, changes of owner and gaps in the history, and for the classes in more. It
-// does not ask for the periodic samples of offsets.
+// eventsRequest returns a request for a group's offset changes, its changes of owner, and the gaps in its history. The argument
+// more adds other classes of events. The request does not ask for the periodic samples of offsets.
 func eventsRequest(more ...history.Class) *adminpb.ListGroupEventsRequest {
 	return &adminpb.ListGroupEventsRequest{Kinds: history.KindNames(append(more, history.OffsetChanges, history.Moves, history.LostTimes)...)}
 }

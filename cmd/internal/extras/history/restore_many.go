@@ -149,7 +149,7 @@ func (m *manyPlans) print(a *cli.AdminFlags, atMs int64) error {
 		return err
 	}
 	m.groupWarnings.Print()
-	cli.PrintWarnings(slices.Concat(m.failures, m.warnings)) // the general advice comes last, because failures can be many
+	cli.PrintWarnings(slices.Concat(m.failures, m.warnings)) // print the general warnings last, so that many failures cannot scroll them away
 	return nil
 }
 

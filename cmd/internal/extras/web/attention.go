@@ -76,7 +76,7 @@ func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 	return f
 }
 
-// sharedAccident shows a command that has changed several groups.
+// sharedAccident returns the finding about a command that has changed the offsets of several groups by accident.
 func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	f := finding{
 		Key: fmt.Sprint("accident ", a.GetSinceMs()), Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),

@@ -52,7 +52,7 @@ func findingTone(f *adminpb.Finding) string {
 	return "warn"
 }
 
-// Notes says which rules apply to the group, and when it will have caught up.
+// Notes says how the setting lag.rules affects the group, and when the group will have caught up.
 func (g *groupView) Notes() []string { return cli.NotesOf(g.Group) }
 
 // findingLabel returns the kind of a finding in a few words.

@@ -22,7 +22,7 @@ var functions = template.FuncMap{
 	"split": strings.Split, "containsAny": strings.ContainsAny, "checkLabel": cli.FormatCheck,
 }
 
-// unknown stands for a number that is absent.
+// unknown is the text that the page shows in place of a missing number.
 const unknown = "–"
 
 // text makes a client's text safe to show. It escapes control characters, and characters that change the writing direction.

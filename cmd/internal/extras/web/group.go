@@ -39,7 +39,7 @@ func rangeSince(age time.Duration) timeRange {
 	return timeRanges[len(timeRanges)-1]
 }
 
-// chosenRange returns the range that the visitor has chosen, or else the usual one.
+// chosenRange returns the time range that the visitor has chosen, or else the argument usual.
 func (v *view) chosenRange(usual timeRange) timeRange {
 	if i := slices.IndexFunc(timeRanges, func(r timeRange) bool { return r.Name == v.Param("range") }); i >= 0 {
 		return timeRanges[i]
@@ -53,7 +53,7 @@ type groupView struct {
 	ID      string
 	Range   timeRange
 	Group   *adminpb.DescribedGroup // nil if it could not be read
-	Undo    *undo                   // nil if the range has no change of offsets
+	Undo    *undo                   // nil if there is no change to undo; unless the group is gone, only changes within Range count
 	Events  paged[event]
 	Members paged[*adminpb.Member]
 	Offsets *offsetTables
@@ -62,7 +62,7 @@ type groupView struct {
 
 	HistoryWarnings         []string // why the history may lack events
 	HistoryOff, IsTruncated bool
-	HasHistory              bool // the calls that read the history have succeeded
+	HasHistory              bool // the calls that list offset changes and member events have succeeded
 	HasPast                 bool // the group has a history, or will get one
 }
 
@@ -157,7 +157,7 @@ func (g *groupView) Findings() (all []finding) {
 		switch {
 		case shown.Command == g.Command("kcoord groups describe %s", g.ID): // that command would only repeat what this view shows
 			shown.Command = ""
-		case shown.Command == g.undoCommand() && g.Undo != nil && g.Undo.Refusal != "": // the undo was refused when it was planned
+		case shown.Command == g.undoCommand() && g.Undo != nil && g.Undo.Refusal != "": // the plan is more exact than the finding, and shows that the undo is refused
 			shown.Command = ""
 		case shown.isUndo():
 			shown.Note = g.UndoNote()

@@ -98,9 +98,9 @@ func (g *groupView) clientIDs(events []*adminpb.GroupEvent) func(member string) 
 // A member's join is not recorded if the rebalance's list was truncated, or if the rebalance still runs. Its stay then begins at
 // the earliest time at which the member count proves that it was in the group.
 func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays []stay) {
-	until := map[string]int64{} // maps each member at the loop's current time to the end of its stay
+	until := map[string]int64{} // for each member that was in the group at the time the loop has reached: when its stay ends
 	begin := func(member string, at int64) {
-		if end, isMember := until[member]; isMember { // a member is missing if a truncated event omits that it left
+		if end, isMember := until[member]; isMember { // the member is absent if its leaving was cut from a truncated event
 			stays = append(stays, stay{member, at, end})
 			delete(until, member)
 		}
@@ -135,7 +135,7 @@ func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays 
 		for _, member := range past.GetLeft() {
 			until[member] = cmp.Or(until[member], next)
 		}
-		if generation := past.GetGeneration(); generation == 0 || generation == 1 { // -1 is unknown
+		if generation := past.GetGeneration(); generation == 0 || generation == 1 { // no member is older than the first generation; -1 means unknown
 			for member := range until {
 				begin(member, next)
 			}

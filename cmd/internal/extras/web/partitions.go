@@ -45,11 +45,11 @@ type topic struct {
 type offsetTables struct {
 	Total        lagSum
 	Topics       paged[*topic]
-	Shown        []*topic // the topics with rows
+	Shown        []*topic // the topics that have rows on this page
 	Pager        pager    // divides the partition rows into pages
 	Sort         string   // the order of the rows: name, lag or seconds
 	HasMetadata  bool     // an offset on this page was committed with metadata
-	IsReadDenied bool     // kcoord may not read some topics, so their markers and aborted records count as lag
+	IsReadDenied bool     // kcoord lacks the right to read some topics, so their markers and aborted records count as lag
 }
 
 func (g *groupView) offsetTables() *offsetTables {

@@ -30,7 +30,7 @@ const (
 // plans computes downgrade plans in the background, and keeps the latest ones for the views that are open. A plan reads all
 // records, so only one runs at a time.
 type plans struct {
-	closed context.Context // ends when the page closes
+	closed context.Context // is canceled by Page.Close
 	cancel context.CancelFunc
 
 	mu      sync.Mutex

@@ -16,7 +16,8 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// maxRecordBytes limits the keys and values that a view reads. That is enough for some tens of thousands of offsets.
+// maxRecordBytes limits the total size of the keys and values that a view reads. It is enough for some tens of thousands of
+// offsets.
 const maxRecordBytes = 4 << 20
 
 // recordsView shows the stored records of a group or a transactional id.
@@ -114,7 +115,7 @@ var taggedFields = map[string][]string{
 // TaggedFields returns the names of the known tagged fields that the record has.
 func (r record) TaggedFields() (names []string) {
 	for _, name := range taggedFields[r.Type] {
-		if bytes.Contains(r.JSON, []byte(`"`+name+`":`)) { // a string cannot match, because its quotes are escaped
+		if bytes.Contains(r.JSON, []byte(`"`+name+`":`)) { // text inside a JSON string cannot match, because its quotes are escaped
 			names = append(names, name)
 		}
 	}

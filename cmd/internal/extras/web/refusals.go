@@ -34,9 +34,9 @@ func checkRank(c *adminpb.MemberCheck) int {
 // step is a thing to do. Its command may be empty.
 type step struct{ Text, Command string }
 
-// Steps tells the operator what to do about a group's refused commits. It recognizes only two commands in the text, groups cure
-// and groups give-back, and these get a button. It does not search for other commands, because the text may contain the group's
-// name, which a client has chosen.
+// Steps tells the operator what to do about a group's refused commits. It splits the server's advice into steps, and gives a
+// button to two known commands: groups cure and groups give-back. It does not search the advice for other commands, because the
+// advice may contain the group's name, which a client has chosen.
 func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	commands := []string{membercheck.CureCommand(c.GetGroup()), shell.Command("kcoord groups give-back %s", shell.Pattern(c.GetGroup()))}
 	for line := range strings.Lines(c.GetNextStep()) {
@@ -51,9 +51,9 @@ func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	return steps
 }
 
-// refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. Like kcoord's
-// status, it reports the first refusal, whereas the server's own finding appears only if the refusals continue. It returns nil if
-// a finding in shown already suggests the command kcoord groups cure.
+// refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. This finding
+// appears at the first refusal, as in kcoord's status. The server has its own finding too, but only if the refusals continue.
+// refusal returns nil if a finding in shown already suggests the command kcoord groups cure.
 func (g *groupView) refusal(shown []finding) []finding {
 	cure := membercheck.CureCommand(g.ID) + g.adminFlags
 	i := slices.IndexFunc(g.refused.GetChecks(), func(c *adminpb.MemberCheck) bool { return c.GetGroup() == g.ID })

@@ -42,7 +42,7 @@ type transactionsView struct {
 type transaction struct {
 	*adminpb.DescribedTransaction
 	Used         int64    // the percentage of its timeout that has passed
-	Waiting      []string // groups that it blocks, if they read with read_committed
+	Waiting      []string // the groups that this transaction blocks, if they read with read_committed
 	HasUnchecked bool     // some groups were not checked, so Waiting may be incomplete
 }
 
@@ -53,7 +53,7 @@ func loadTransactions(ctx context.Context, v *view) any {
 		open   []*adminpb.DescribedTransaction
 		events []*adminpb.TransactionEvent
 	)
-	if id := v.typed("q"); id != "" { // q is the trimmed search text; links use id, which keeps its spaces
+	if id := v.typed("q"); id != "" { // q comes from the search field and is trimmed; links use the parameter id, which is not
 		v.query.Set("id", id)
 	}
 	if id := v.Param("id"); id != "" {

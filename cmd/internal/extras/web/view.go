@@ -45,7 +45,7 @@ type view struct {
 	calls    sync.WaitGroup // see fetch
 	mu       sync.Mutex
 	failures map[string][]string // the missing parts of the view, by reason
-	deferred []string            // the parts that the first update adds
+	deferred []string            // the parts that were too slow; the page's first update loads them
 }
 
 func (p *Page) newView(r *http.Request, name string, node *adminpb.DescribeNodeResponse) *view {
@@ -151,8 +151,8 @@ func (v *view) Param(name string) string { return strings.ToValidUTF8(v.query.Ge
 // typed returns a parameter that comes from a text field. Pasted names often have spaces around them.
 func (v *view) typed(name string) string { return strings.TrimSpace(v.Param(name)) }
 
-// With returns a link to this view with other parameters, given as names and values. An empty value removes its
-// parameter.
+// With returns a link to this view with some query parameters changed. The arguments alternate between names and values. An empty
+// value removes its parameter.
 func (v *view) With(pairs ...any) string {
 	query := maps.Clone(v.query)
 	for pair := range slices.Chunk(pairs, 2) {
@@ -165,7 +165,7 @@ func (v *view) With(pairs ...any) string {
 	return "?" + query.Encode()
 }
 
-// Ago returns the time since a time in milliseconds, such as "3 min".
+// Ago formats how long ago a time was, such as "3 min". The time is in Unix milliseconds.
 func (v *view) Ago(ms int64) string { return duration(max(v.Now.Sub(time.UnixMilli(ms)), 0)) }
 
 // Command formats a shell command like shell.Command, and appends the flags that connect it to this kcoord's admin API.

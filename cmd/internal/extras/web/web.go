@@ -78,7 +78,7 @@ func New(o Options) *Page {
 // Close cancels the downgrade plan that is being computed.
 func (p *Page) Close() { p.plans.cancel() }
 
-// Register adds the routes of the page. All of them are in one folder, so that links can be relative.
+// Register adds the routes of the page. All their URLs are in the same directory, so that links can be relative.
 func (p *Page) Register(mux *http.ServeMux) {
 	mux.Handle("GET /{$}", p.view("now", p.loadNow))
 	mux.Handle("GET /group", p.view("group", loadGroup))

@@ -34,8 +34,8 @@ func (p *pacer) of(address string) *pace {
 
 func (p *pacer) hasWorked(address string) bool { return p.of(address).hasWorked }
 
-// attempt calls try, unless the address is in a pause after a failure. Then it returns the previous error instead. Failures cause
-// no pause for an address that is known to work.
+// attempt calls try and returns its error. While the address is backing off after a failure, attempt returns the previous error
+// instead. An address that is known to work never backs off.
 func (p *pacer) attempt(ctx context.Context, address string, isKnown bool, try func(context.Context) error) error {
 	state := p.of(address)
 	state.hasWorked = state.hasWorked || isKnown

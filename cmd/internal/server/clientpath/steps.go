@@ -42,7 +42,7 @@ func (v View) leads() bool { return v.Node == v.Leader }
 
 // Listener is a port of this node for clients.
 type Listener struct {
-	Name       string // empty if it is the only one
+	Name       string // empty if the node has only one listener
 	Advertised string // empty if each client gets the address to which it has connected
 	// Enter connects to the port, logs in, and asks for Metadata and for the coordinator.
 	Enter func(context.Context) (*kmsg.MetadataResponse, *kmsg.FindCoordinatorResponse, error)

@@ -41,7 +41,7 @@ const (
 // Fault is a step that fails for clients.
 type Fault struct {
 	Text         string // a sentence without its period
-	IsSevere     bool   // clients need the step now, and not only if this node leads
+	IsSevere     bool   // clients need the step now; if false, they would need it only if this node became the leader
 	IsUnanswered bool   // a connection has got no answer at all
 	IsBypass     bool   // the address leads directly to a broker
 }

@@ -25,8 +25,8 @@ import (
 type Access struct {
 	admin.Access
 	Address netip.AddrPort // the address on which the admin API listens; the zero value if it is off
-	Host    string         // the host as the operator wrote it, which is the name that a certificate has
-	Log     zerolog.Logger // logs refused requests, which anyone can cause
+	Host    string         // the admin API's host as the operator wrote it; a certificate has this name
+	Log     zerolog.Logger // logs refused requests; should be rate-limited, because anyone can cause them
 }
 
 // Certificate returns the admin API's current certificate, in DER. The field TLS must come from package ssl, whose configurations
@@ -120,7 +120,7 @@ func (a Access) refusal(r *http.Request) string {
 
 func isEncrypted(r *http.Request) bool { return r.TLS != nil && r.TLS.HandshakeComplete }
 
-// isProxied reports whether a proxy says that it has passed on the request. Its client may be anywhere.
+// isProxied reports whether a request has a header that proxies add. The client behind a proxy may be anywhere.
 func isProxied(r *http.Request) bool {
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via"} {
 		if r.Header.Get(name) != "" {

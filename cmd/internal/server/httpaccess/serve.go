@@ -27,7 +27,7 @@ func (a Access) Serve(s *http.Server, l net.Listener) error {
 	if a.TLS == nil {
 		return s.Serve(l)
 	}
-	s.ErrorLog = log.New(io.Discard, "", 0) // anyone can fail a handshake
+	s.ErrorLog = log.New(io.Discard, "", 0) // do not log failed handshakes, because anyone can cause them
 	port := cmux.New(l)
 	port.SetReadTimeout(s.ReadTimeout)
 	var serving errgroup.Group

@@ -24,7 +24,7 @@ const (
 	maxWait = 5 * time.Second
 )
 
-// auditField marks an audit line. A value cannot contain it, because JSON escapes quotes.
+// auditField marks an audit line. It cannot occur inside a string value, because JSON escapes quotes.
 var auditField = []byte(`"audit":`)
 
 // Queue passes zerolog's lines of JSON to a writer, in their order.

@@ -47,7 +47,8 @@ func known(limit uint64, err error) int64 {
 // connections, pebble, garbage, and the list of all stored entities.
 func (l Limits) Idle() int64 { return l.lowest() / 4 }
 
-// Bulk returns the limit for package bulk: a sixteenth of the lowest limit, and at most that package's default.
+// Bulk returns the memory limit for the TLS buffers of package bulk. It is a sixteenth of the lowest limit, and at most that
+// package's default.
 func (l Limits) Bulk() int64 { return min(l.lowest()/16, bulk.MaxBytes) }
 
 func (l Limits) lowest() int64 {
