@@ -56,13 +56,13 @@ type Backend struct {
 	commitCount atomic.Int64 // synced commits, for tests and benchmarks
 	counts      counters
 
-	// The goroutines of the four queues.
+	// These wait for the goroutines that process the four queues.
 	commits, reports, folds, cleanings sync.WaitGroup
 
 	failOnce       sync.Once
 	failure        atomic.Pointer[error]
 	pebblePanicked atomic.Bool // pebble panicked while it held a lock, so it cannot be closed
-	opening        atomic.Bool // set while Open runs; errors from watchFS are not fatal then
+	opening        atomic.Bool // set while pebble is being opened; errors from watchFS are not fatal then
 	stopping       atomic.Bool // Close has begun, so cleanings stop early
 	closing        atomic.Bool // Close is closing pebble; errors are then returned instead of being fatal
 

@@ -19,7 +19,7 @@ const maxCleanChunk = 2 << 20
 
 // Under an even load, all shards need a cleaning at the same time. So the cleaner rests between two shards, and leaves the CPU to clients.
 const (
-	restPerCleaning = 9 // as a multiple of the previous cleaning's duration
+	restPerCleaning = 9 // the length of a rest, as a multiple of the previous cleaning's duration
 	maxCleaningRest = 2 * time.Second
 	// maxCleaningBacklog limits how far the cleaner may fall behind. The cleaner stops resting between shards once a shard's log
 	// has grown by this many times the amount that triggers a cleaning.

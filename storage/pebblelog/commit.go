@@ -38,8 +38,8 @@ func (b *Backend) commitLoop() {
 	var sets []writeSet
 	for {
 		b.commitQueue.await()
-		// First let other goroutines append their steps if they are ready to do so. A commit then contains several
-		// times as many steps. The loop does not wait for goroutines that are not ready.
+		// Yield, so that runnable goroutines can append their steps first. A commit then contains several times as many steps.
+		// The loop does not wait for goroutines that are blocked.
 		runtime.Gosched()
 		var ok bool
 		if shards, ok = b.commitQueue.take(shards); !ok {
@@ -62,7 +62,8 @@ func (b *Backend) commitLoop() {
 	}
 }
 
-// limitTails blocks the writer while too many records wait to be copied to the key table.
+// limitTails slows down writes when too many records wait to be copied to the key table (see maxExcess). It does so by copying
+// records in the caller's goroutine.
 func (b *Backend) limitTails() { b.shortenTails(maxExcess * b.opts.FoldTotalBytes) }
 
 // takeWriteSet takes the shard's oldest write set.

@@ -23,7 +23,7 @@ const maxCompactionDelay = time.Second
 const stopWrites = 24
 
 // compactionDelay returns how long compactions wait after a start. There is no delay once L0 has stopWrites/2 sublevels. Every
-// start adds a sublevel, so a process that keeps ending during the delay would otherwise fill L0 until pebble stops writes.
+// start adds a sublevel, so a process that keeps restarting during the delay would otherwise fill L0 until pebble stops writes.
 func (b *Backend) compactionDelay() time.Duration {
 	if b.db.Metrics().Levels[0].Sublevels >= stopWrites/2 {
 		return 0
@@ -43,7 +43,7 @@ func (s *shard) compact() error {
 	return nil
 }
 
-// compactRange returns spacefs.ErrPostponed if this compaction or another one finds no room.
+// compactRange compacts a range of keys. It returns spacefs.ErrPostponed if this compaction or another one lacks disk space.
 func (b *Backend) compactRange(from, to []byte) error {
 	b.flushing.Lock()
 	defer b.flushing.Unlock()

@@ -16,8 +16,8 @@ const (
 	// of one fold. Few orphans are ever superseded, so waiting gains little.
 	maxDeferredOrphans = 10_000
 	// minCharge is the minimum number of bytes that a step or an orphan counts against Options.DeferredBytes while its copy to
-	// the key table is deferred. Each step or orphan takes about a quarter of minCharge in a tailIndex. So Options.DeferredBytes
-	// also limits the memory of those indexes.
+	// the key table is deferred. A tailIndex needs about a quarter of that amount of memory for each step or orphan. So
+	// Options.DeferredBytes also limits the memory of those indexes.
 	minCharge = 700
 	// The copy of a batch to the key table is deferred in the hope that newer records supersede the batch. The delay is between
 	// deferralTime and twice deferralTime. An older batch is unlikely to be superseded.
@@ -30,7 +30,7 @@ const (
 // weight is the size in bytes of batches that are not in the key table yet.
 type weight struct {
 	due      int64 // counts against Options.FoldBytes and Options.FoldTotalBytes
-	deferred int64 // bytes whose copy is put off; they do not count against the limits for due
+	deferred int64 // bytes whose copy to the key table is put off; the field due excludes them
 	charged  int64 // counts against Options.DeferredBytes; never less than the field deferred
 }
 
@@ -105,8 +105,8 @@ func (s *shard) endOfNextFold() storage.Offset {
 }
 
 // foldOld copies old records to the key table: those that were already durable at the previous call of foldOld. It handles only
-// the shards that have deferred batches, or orphans that wait to be copied. Orphans matter because they may be tombstones that
-// free much disk space.
+// the shards that have deferred batches, or uncopied orphans (records without an entity). Orphans matter because they may be
+// tombstones that free much disk space.
 func (b *Backend) foldOld() {
 	if b.opts.DeferredBytes == 0 || !b.beginUse() {
 		return

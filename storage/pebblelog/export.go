@@ -49,7 +49,8 @@ func (b *Backend) Export(visit func(key, value []byte) error, progress func(perc
 
 func shardOfKey(key []byte) storage.ShardID { return storage.ShardID(binary.BigEndian.Uint16(key[1:])) }
 
-// percentAt estimates how much of an export precedes a key. The key tables come first, and the logs second.
+// percentAt estimates the progress of an export, in percent, when it has reached a key. An export has the key tables first, and
+// the logs second.
 func percentAt(key []byte, ids []storage.ShardID) int {
 	before, _ := slices.BinarySearch(ids, shardOfKey(key))
 	return min(50*int(key[0]-spaceKeys)+50*before/max(len(ids), 1), 100)

@@ -101,11 +101,11 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 	return s.foldTail(to, storage.Offset(s.durable.Load()), size)
 }
 
-// foldForRead copies the records that a read needs to the key table, even if later steps are superseding them. The function end
-// returns the offset up to which to copy, or 0 if the key table already has those records. That function runs with shard.mu held.
+// foldForRead copies the records that a read needs to the key table, even if later steps are superseding them. The callback end
+// runs with shard.mu held. It returns the offset up to which to copy, or 0 if the key table already has those records.
 //
-// The result is an iterator over a snapshot of the database. The caller must read from it, because a later fold may store only a
-// part of a step in the key table.
+// The result is an iterator over a snapshot of the database. The caller must read from this iterator, because a later fold may
+// store only a part of a step in the key table.
 func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {
 	s.mu.Lock()
 	folded := s.tail.folded
@@ -134,9 +134,9 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 // wholeTail makes foldForRead fold all durable records.
 func wholeTail() storage.Offset { return math.MaxInt64 }
 
-// foldTail copies the log below the offset to into the key table. The argument tailBytes estimates the size of those batches.
-// foldTail skips a superseded record only if the step that replaces it is below the offset durable. Otherwise it could skip one
-// step, and then stop before the step that replaces it.
+// foldTail copies the log into the key table, and stops at the offset in the argument to. The argument tailBytes estimates the
+// size of those batches. foldTail skips a superseded record only if the step that replaces it is below the offset durable.
+// Otherwise it could skip one step, and then stop before the step that replaces it.
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {

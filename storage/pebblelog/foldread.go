@@ -31,8 +31,8 @@ type fold struct {
 	runs    []run
 	rowKeys []byte // memory for the rows' keys in the key table
 
-	// entities has each group or transactional id with records in the chunk. The value is true if the chunk has a live record of
-	// it.
+	// entities has each group or transactional id whose records this fold changes. The value is true if the chunk has a live
+	// record of that entity, not counting pending records.
 	entities    map[string]bool
 	entityNames []string
 

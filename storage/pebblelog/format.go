@@ -153,9 +153,10 @@ func (b *Backend) openPebble(isNew, writesBehind bool) (err error) {
 	if b.db, err = pebble.Open(path, o); err != nil || !isNew {
 		return err
 	}
-	// Flush, so that pebble starts a new WAL. The first WAL has no sync offsets, because pebble creates it before it raises its
-	// format version. Pebble panics if the flush fails. So clear b.opening first, which lets watchFS report the failure before
-	// the panic.
+	// Flush, so that pebble starts a new WAL. The first WAL lacks sync offsets, which let the next start tell damage from a torn
+	// write. It lacks them because pebble creates it before it raises its format version.
+	//
+	// Pebble panics if the flush fails. So clear b.opening first, which lets watchFS report the failure before the panic.
 	b.opening.Store(false)
 	if err := b.db.Flush(); err != nil {
 		return errors.Join(err, b.db.Close())

@@ -269,7 +269,7 @@ type meta struct {
 	folded storage.Offset
 	// index is the version of the storage.Index that chose the entity and the class of each row in the key table.
 	index uint64
-	// written counts the bytes of the log that were copied to the key table since the latest cleaning. live counts the bytes that
+	// written is how many bytes the log below the fold position has grown since the latest cleaning. live counts the bytes that
 	// the latest cleaning left in the log. Both only decide when to clean again, so they may be inaccurate.
 	written, live int64
 }

@@ -98,7 +98,7 @@ func (s *shard) pendingRows(iter *pebble.Iterator) ([]storage.Located, error) {
 			return nil, fmt.Errorf("read shard %d: %w", s.id, err)
 		}
 		if at.class == storage.Orphan {
-			continue // orphans are stored like records of an entity with an empty name
+			continue // skip orphans, which are stored like the records of an entity with an empty name
 		}
 		r, err := s.rowAt(iter)
 		if err != nil {

@@ -76,7 +76,7 @@ func (s *shard) snapshotWithTail(keys orphanKeys) (*pebble.Iterator, []tailOrpha
 	case isFoldCheaper:
 		return nil, nil, s.fold()
 	}
-	s.folding.Lock() // a fold could delete the batches before the snapshot
+	s.folding.Lock() // otherwise a fold could delete the batches before the snapshot is taken
 	defer s.folding.Unlock()
 	s.mu.Lock()
 	inTail, needsFold := s.tail.durableOrphans(keys, storage.Offset(s.durable.Load()))

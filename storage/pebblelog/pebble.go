@@ -112,7 +112,7 @@ func (b *Backend) events() *pebble.EventListener {
 				b.fail(fmt.Errorf("in the background: %w", err))
 			}
 		},
-		// Pebble notices some wrong uses of SingleDelete.
+		// Pebble detects some wrong uses of SingleDelete, and reports them here.
 		PossibleAPIMisuse: func(info pebble.PossibleAPIMisuseInfo) { b.opts.Logf("%s", info) },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			b.fail(fmt.Errorf("read %s: %w: %w", info.Path, storage.ErrCorrupt, info.Details))

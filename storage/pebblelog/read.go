@@ -27,7 +27,7 @@ func (l *Log) Read(from storage.Offset, visit func(storage.Offset, storage.Recor
 	}
 	defer iter.Close()
 	ok := iter.SeekLT(logKey(nil, s.id, from+1)) // the batch that contains the first offset to read
-	if !ok && iter.Error() == nil {              // First would clear the error
+	if !ok && iter.Error() == nil {              // check the error now, because First would clear it
 		ok = iter.First()
 	}
 	var scratch []byte

@@ -73,8 +73,8 @@ type skips struct {
 	records offsetSet
 }
 
-// copySkips copies to the argument into the set of records that a fold may skip. A record qualifies if its offset is less than
-// the argument to, and a durable later record has replaced it. copySkips reuses the memory of the argument into.
+// copySkips takes a snapshot of the records that a fold may skip, and stores it in *into, whose memory it reuses. A record
+// qualifies if it lies below the fold's end (the argument to), and a durable later record has replaced it.
 func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.batches = into.batches[:0]
 	n, _ := x.search(to)

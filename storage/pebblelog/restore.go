@@ -59,7 +59,7 @@ func undoRename(fs vfs.FS, dir string) error {
 	if !IsRestoring(fs, dir) || !exists(fs, fs.PathJoin(old, formatFile)) {
 		return nil
 	}
-	if err := CheckUnlocked(fs, old); err != nil { // the Commit that moved it is still running
+	if err := CheckUnlocked(fs, old); err != nil { // fails if the Commit that moved the folder is still running
 		return err
 	}
 	return errors.Join(fs.RemoveAll(dir), fs.Rename(old, dir), syncFolder(fs, fs.PathDir(dir)))

@@ -67,7 +67,7 @@ func (s *shard) fence(leader *Leader) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := leader.Err(); err != nil {
-		return err // the open Log may belong to a later term
+		return err // the caller's term has ended, and the open Log may belong to a later term
 	}
 	s.log = nil
 	for s.reportedEnd < s.end && s.b.err() == nil && leader.Err() == nil {

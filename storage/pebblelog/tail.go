@@ -42,8 +42,8 @@ type tailBatch struct {
 	base storage.Offset
 	// replacedAt is the offset after the latest record that has replaced a record of this batch, or 0.
 	replacedAt storage.Offset
-	// liveKeys and live are the keySum and the number of the batch's records that have not been replaced. They are valid only if
-	// countsLive is set.
+	// live is the number of the batch's records that have not been replaced, and liveKeys is the keySum of those records. Both
+	// are valid only if countsLive is set.
 	liveKeys keySum
 	live     int32
 

@@ -14,8 +14,9 @@ func (r *Replica) step(m *pb.Message) { _ = r.raft.Step(m) }
 // advance processes raft's output: it sends messages, and queues work for the disk.
 func (r *Replica) advance() { r.advanceWith(true) }
 
-// advanceAfterAck is like advance, but drops the messages with which raft only announces a new commit index. The next
-// entry or heartbeat contains that index too. This halves the messages per entry.
+// advanceAfterAck is like advance, but drops the messages with which raft only announces a new commit index. The next entry or
+// heartbeat contains that index too. This halves the messages per entry. Nothing is dropped while a membership change waits to be
+// applied.
 func (r *Replica) advanceAfterAck() { r.advanceWith(r.log.lastChange > r.log.applied) }
 
 func (r *Replica) advanceWith(sendsEmptyAppends bool) {

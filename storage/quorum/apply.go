@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// applyBatch is how many of raft's MsgStorageApply messages a follower collects before it applies them. Batching saves wake-ups,
-// and no client waits for a follower to apply. If fewer messages arrive, the next tick has them applied.
+// applyBatch is the most MsgStorageApply messages from raft that a follower collects before it starts to apply them. Batching
+// saves wake-ups, and no client waits for a follower to apply. A smaller batch is applied at the next tick.
 const applyBatch = 16
 
 // applyQueue has raft's MsgStorageApply messages. Their entries are committed, and durable on this node.

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// The roster, which is the replicated list of members, keeps a node that has gone silent. So that node is still reported as
+// A node that has gone silent stays in the roster, which is the replicated list of members. So that node is still reported as
 // missing after elections and restarts. The leader drops it only after a removal, or when the same node returns with a new disk.
 
 const (
 	// GoneAfter is how long a member must be silent before it counts as gone.
 	GoneAfter = 5 * time.Second
-	// removalGrace is the time in which a removed node may stop without being reported as missing. If it stops later, it is
+	// removalGrace is how long after its removal a node may stop without being reported as missing. If it stops later, it is
 	// reported like any observer.
 	removalGrace = time.Hour
 )

@@ -75,5 +75,5 @@ func (r *Replica) judgeOwnClock(l *leadership) {
 func (r *Replica) awaitClock(l *leadership) {
 	ctx, cancel := context.WithTimeout(r.ctx, clockPatience)
 	defer cancel()
-	_ = r.await(ctx, func() bool { return r.leading != l || r.isClockConfirmed(l) }) // serve even after a timeout
+	_ = r.await(ctx, func() bool { return r.leading != l || r.isClockConfirmed(l) }) // after a timeout, a leader with a doubtful clock is better than none
 }

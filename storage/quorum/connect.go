@@ -233,7 +233,7 @@ func (r *Replica) ServeConn(c net.Conn) {
 	case h.Purpose == purposeService && r.o.ServeService != nil:
 		r.serveService(c, h.Service)
 	case h.Purpose == purposeMessages && h.To == r.id:
-		_ = r.serveMessages(c, &h) // the sender reports lost connections
+		_ = r.serveMessages(c, &h) // the sending node reports a lost connection, so this side need not
 	case h.Purpose == purposeSnapshot && h.To == r.id:
 		if err := r.receiveSnapshot(c, &h); err != nil && r.ctx.Err() == nil {
 			r.o.Logger.Warn().Err(err).Msg("receiving a snapshot has failed; the leader will send another one")

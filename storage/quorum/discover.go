@@ -80,7 +80,7 @@ func (r *Replica) serveInquiry(c net.Conn) {
 	if r.o.Inherited != nil {
 		h.Inherited = r.o.Inherited()
 	}
-	_ = link.WriteJSON(c, h) // the other side reports a missing reply
+	_ = link.WriteJSON(c, h) // if this fails, the inquiring side reports the missing reply
 }
 
 // probe exchanges hello frames with the node at an address, and returns that node's hello. It fails if the node has another

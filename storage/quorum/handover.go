@@ -88,7 +88,7 @@ func (r *Replica) transfer(ctx context.Context, l *leadership, node int32, reaso
 	return nil
 }
 
-// awaitNextLeader waits until this node has stored an entry of the next leader.
+// awaitNextLeader waits until this node has stored an entry that the next leader has appended.
 func (r *Replica) awaitNextLeader(ctx context.Context) error {
 	return r.await(ctx, func() bool { return r.leaderID != raft.None && r.log.termOf(r.log.durable()) == r.term })
 }

@@ -36,7 +36,7 @@ type leadership struct {
 	held          [][]byte // proposals that wait during a handover
 
 	change        *change           // the pending change of the membership
-	isProbing     bool              // a request is testing voters before it proposes a change
+	isProbing     bool              // true while a request checks that nodes respond, before it proposes a change
 	registrations map[uint64]Member // members' descriptions that wait to be proposed, by raft id
 	rosterAt      instant           // when the latest roster was proposed
 }
@@ -66,7 +66,7 @@ type follower struct {
 }
 
 func (r *Replica) beginLeadership() {
-	if r.recovery.isActive { // winning the election proves that no voter has a better log
+	if r.recovery.isActive { // a recovering node wins only with all votes, so no voter has a better log
 		r.setRecovering(false)
 	}
 	r.leading = &leadership{

@@ -31,7 +31,7 @@ type roster struct {
 	// Floors maps each member to a committed index that it once had on disk.
 	Floors map[uint64]uint64 `json:"floors"`
 	// Barred lists the raft ids of the members that the operator has removed, even after they have left Members. Auto-join never
-	// makes them voters.
+	// makes them voters. An id leaves this list when the operator adds the member as a voter again.
 	Barred []uint64 `json:"barred,omitempty"`
 }
 

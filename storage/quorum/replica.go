@@ -191,7 +191,7 @@ func (s signal) send() {
 	}
 }
 
-// wait returns false if the context has ended.
+// wait blocks until it receives from c or the context ends. It returns false if the context has ended.
 func wait[T any](ctx context.Context, c <-chan T) bool {
 	select {
 	case <-c:

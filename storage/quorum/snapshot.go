@@ -123,7 +123,7 @@ func (r *Replica) sendSnapshot(ctx context.Context, to, term uint64) (err error)
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	if _, current, _ := r.Leader(); uint64(current) != term { // the snapshot may have entries of later terms
+	if _, current, _ := r.Leader(); uint64(current) != term { // the term has changed, so the snapshot may have entries of later terms
 		return ErrNotLeader
 	}
 	out := &upload{ctx: ctx, conn: c, bytesPerSecond: r.o.SnapshotBytesPerSecond}
@@ -184,7 +184,7 @@ func (d *download) Read(p []byte) (int, error) {
 }
 
 func (r *Replica) receiveSnapshot(c net.Conn, from *hello) error {
-	if d := r.snapshots.receiving.Load(); d != nil && d.isStaged.Load() { // each retry would leave another copy on the disk
+	if d := r.snapshots.receiving.Load(); d != nil && d.isStaged.Load() { // otherwise each retry would leave another copy on the disk
 		return errors.New("the previous snapshot is still being installed")
 	}
 	var header snapshotHeader

@@ -33,7 +33,8 @@ func (s *Store) newSnapshot() *Snapshot {
 	return &Snapshot{fs: s.fs, dir: s.fs.PathJoin(s.dir, snapshotsFolder, strconv.FormatInt(s.snapshots.Add(1), 10))}
 }
 
-// Snapshot takes a snapshot. Append and Apply wait only while its files are linked. The caller must close it.
+// Snapshot takes a snapshot, which the caller must close. Append and Apply are blocked only while the snapshot's files are being
+// linked.
 func (s *Store) Snapshot() (*Snapshot, error) {
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()

@@ -31,7 +31,7 @@ type Store struct {
 	// replacing is locked by Bootstrap, Install and Close. The other methods lock it for reading, before other locks.
 	replacing sync.RWMutex
 	backend   *pebblelog.Backend
-	snapshots atomic.Int64 // numbers the folders of snapshots
+	snapshots atomic.Int64 // a counter that gives each snapshot's folder a unique name
 
 	appending sync.Mutex
 	last      uint64 // the index of the last entry
@@ -125,7 +125,8 @@ func (s *Store) Latest(shard storage.ShardID, visit func(storage.Offset, storage
 	return s.backend.Latest(shard, visit)
 }
 
-// Stats returns the statistics since Open or the latest Install. A commit lasts from its proposal until it is applied.
+// Stats returns the statistics since Open or the latest Install. They measure the duration of a commit from its proposal until it
+// is applied.
 func (s *Store) Stats() pebblelog.Stats {
 	s.replacing.RLock()
 	defer s.replacing.RUnlock()

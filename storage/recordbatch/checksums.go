@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// checkpointEvery is the distance in bytes between the prefix checksums that prefixSums keeps in memory. For both algorithms
-// together, they take 0.2 % of the file's size.
+// checkpointEvery is the distance in bytes between the prefix checksums that prefixSums keeps in memory. The checksums for
+// CRC-32C and CRC-32 together take 0.2 % of the file's size.
 const checkpointEvery = 4 << 10
 
 // Checksums returns a function that checks the checksum of a batch in a file, like HasValidChecksum. The batch must begin at the
@@ -31,8 +31,8 @@ func Checksums(file io.ReaderAt, from int64) (isValid func(position int64, head 
 	}
 }
 
-// prefixSums computes the CRC of any range of a file from two other CRCs: of the bytes before the range's start, and of the bytes
-// before its end.
+// prefixSums computes the CRC of any range of a file from the CRCs of two prefixes. One prefix ends where the range starts, and
+// the other where the range ends. All prefixes begin at the position in the field from.
 type prefixSums struct {
 	file        io.ReaderAt
 	from        int64

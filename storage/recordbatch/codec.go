@@ -118,7 +118,7 @@ func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
 		plain, err := c.zstd.DecodeAll(data, c.reserve(size+spare, limit)[:0])
 		switch {
 		case err == nil:
-			c.plain = append(c.plain, plain...) // usually the same memory
+			c.plain = append(c.plain, plain...) // plain is usually in c.plain's buffer already
 			return nil
 		case len(plain) <= size && !errors.Is(err, zstd.ErrDecoderSizeExceeded):
 			return err

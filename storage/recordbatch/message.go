@@ -109,8 +109,8 @@ func shiftOffsets(set []byte, delta int64) {
 	}
 }
 
-// Cut returns the whole messages at the start of set that fit into maxBytes. It also returns the size of the first
-// message, or 0 if set has no whole message.
+// Cut returns as many complete messages from the start of set as fit into maxBytes. It also returns the size of the first
+// message, or 0 if set has no complete message.
 func Cut(set []byte, maxBytes int) (whole []byte, first int) {
 	for end := 0; ; {
 		size, ok := completeSize(set[end:])

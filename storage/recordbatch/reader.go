@@ -63,7 +63,7 @@ func (r *reader) next() bool {
 	return err == nil
 }
 
-// fail keeps the first error, together with the place of the current batch. It ignores nil.
+// fail records the first error, together with the offset and byte position of the current batch. It ignores nil.
 func (r *reader) fail(err error) {
 	if err != nil && r.err == nil {
 		r.err = fmt.Errorf("offset %d at byte %d: %w", int64(binary.BigEndian.Uint64(r.data[r.pos:])), r.pos, err)

@@ -14,7 +14,7 @@ type Scanned struct {
 
 	stored  []byte
 	held    []Record
-	isLarge bool   // the batch is too large for held, so All decodes it again
+	isLarge bool   // true if the records are too large or too many to keep, so All decodes them again
 	in      reader // positioned at the batch; set only if isLarge is true
 }
 
