@@ -162,7 +162,7 @@ func (p *Planner) fatal(rec lossyRecord, r Result) {
 		case *groupmeta.ConsumerGroupMemberMetadataKey:
 			v := groupmeta.NewConsumerGroupMemberMetadataValue()
 			if _, err := v.Decode(rec.value); err == nil && v.ClassicMemberMetadata != nil && len(v.ClassicMemberMetadata.SupportedProtocols) > 0 {
-				return // the member rejoins, and the group is then a classic one
+				return // the member uses the classic protocol, so it rejoins, and the group becomes a classic one
 			}
 			f.Member = k.MemberID
 		case *groupmeta.ShareGroupMemberMetadataKey:

@@ -46,7 +46,7 @@ type Reader struct {
 	highest [records]int16 // highest value version by record; None: the reader does not know the record's types
 	fields  Fields         // tagged fields that the reader knows
 	frozen  bool           // values under key type 0 (the legacy offset commit) are always version 0
-	strict  bool           // set only for kcoord, which reads an unknown version if its highest known one decodes every byte
+	strict  bool           // set only for kcoord, which reads a value of an unknown version if its highest known version decodes every byte
 
 	// What happens in each log to records of an unknown type, of an unknown version, and to damaged ones.
 	unknownType    [2]Outcome

@@ -226,12 +226,10 @@ type encoder interface {
 	AppendTo(dst []byte, version int16) ([]byte, error)
 }
 
-// reencode encodes a value in the target's version, which is the parameter to. It returns Keep if the bytes would not
-// change.
+// reencode encodes a value in the version to, which the target writes. It returns Keep if the bytes would not change.
 //
-// Flexible values are encoded even if the version stays the same, because the stored bytes may differ from what Kafka
-// writes. A tagged field may have a wrong size: releases that know the field ignore the size, but others need it to
-// find the field's end.
+// Flexible values are encoded even if the version stays the same, because the stored bytes may differ from what Kafka writes. A
+// tagged field may have a wrong size: releases that know the field ignore the size, but others need it to find the field's end.
 func reencode(dst, stored []byte, v encoder, from, to int16, flexible bool, lost Fields) Result {
 	if from == to && !flexible && lost == 0 {
 		return Result{}

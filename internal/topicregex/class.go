@@ -12,8 +12,8 @@ import (
 const (
 	// unicodeClassSize is the size of a class such as \pL, which has hundreds of ranges.
 	unicodeClassSize = 200
-	// foldsPerSize is how many characters of a range add 1 to a pattern's estimated size if case is ignored. Compiling must look
-	// up the other cases of each character.
+	// foldsPerSize is the cost of a range of characters if case is ignored: this many characters add 1 to the pattern's estimated
+	// size. The cost arises because compiling looks up the other cases of each character.
 	foldsPerSize = 16
 	// maxFolded is higher than the code point of any character that has upper and lower case.
 	maxFolded = 0x1ffff

@@ -23,7 +23,7 @@ const (
 	missingParen      fault = "missing closing )"
 	nestedRepetition  fault = "invalid nested repetition operator"
 	trailingBackslash fault = "trailing backslash at end of expression"
-	unexpectedParen   fault = "regexp/syntax: internal error" // RE2/J has no better words for it
+	unexpectedParen   fault = "regexp/syntax: internal error" // RE2/J gives this text for an unmatched ")"
 
 	// These faults are kcoord's own. RE2/J has no limits, so it has no such errors.
 	tooDeep  fault = "expression nests too deeply"
@@ -52,7 +52,7 @@ type flags struct{ fold, multiline, dotAll bool }
 type operand struct {
 	start      int // the position of the operand in parser.out
 	size       int
-	count      int // the highest product of nested counts in it
+	count      int // the highest product of nested repetition counts in the operand
 	isRepeated bool
 }
 
@@ -63,7 +63,7 @@ type parser struct {
 	out   []byte
 	size  int
 	names map[string]bool
-	fault fault // the first one
+	fault fault // the first fault that the parser has found
 }
 
 // translate returns an equivalent of the pattern in Go's syntax.
@@ -110,7 +110,7 @@ func (p *parser) next() rune {
 // alternatives translates the pattern up to a closing parenthesis or its end. It returns the highest product of nested repetition
 // counts in that part, for example 6 for (a{2}){3}.
 func (p *parser) alternatives(f flags, depth int) (count int) {
-	var last operand // its size is 0 if there is none
+	var last operand // the previous operand; its size is 0 if there is none
 	afterOperator := false
 	for count = 1; p.rest != "" && p.rest[0] != ')'; count = max(count, last.count) {
 		if least, most, found := p.operator(); found {
@@ -269,7 +269,7 @@ func (p *parser) repeat(o operand, least, most int) operand {
 	if p.fault != "" {
 		return o
 	}
-	if o.isRepeated { // as in a*(?i)*
+	if o.isRepeated { // the operand is repeated a second time, as in a*(?i)*
 		p.grow(len(p.out) - o.start)
 		p.out = append(p.out[:o.start], "(?:"+string(p.out[o.start:])+")"...)
 	}

@@ -20,7 +20,8 @@ const (
 // Batcher lets concurrent callers share one run of a function. A run begins after all of its callers have arrived, so its
 // result is as fresh as that of a caller's own run. A lone caller waits at most for Gather. The zero value is ready for use.
 type Batcher[In, Out any] struct {
-	// Gather is how long a batch waits for more callers, once calls overlap. Without it, a fast function gets small batches.
+	// Gather is how long a batch waits for more callers. It applies only while calls overlap, and shortly afterwards. Without
+	// this wait, a fast function would get only small batches.
 	Gather time.Duration
 
 	mu        sync.Mutex
@@ -60,7 +61,7 @@ func (b *Batcher[In, Out]) Do(in In, run func([]In) Out) (_ Out, ok bool) {
 func (b *Batcher[In, Out]) Await(ctx context.Context, in In, run func(context.Context, []In) Out) (none Out, _ error) {
 	b.mu.Lock()
 	own, gather := b.join(in)
-	if own.hasBegun { // the caller is alone
+	if own.hasBegun { // the batch has begun at once, so no other caller can join it
 		b.mu.Unlock()
 		b.run(own, nil, func(all []In) Out { return run(ctx, all) })
 		return own.out, nil

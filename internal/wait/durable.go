@@ -39,7 +39,8 @@ func (d *Durable[Offset]) Report(end Offset, err error) {
 // a failure follows, such as the end of a term. If Await returns an error, the records may or may not be written. Only one
 // goroutine may wait at a time.
 //
-// Opening the shard again or closing the backend stops the log's reports. So do neither during a call whose ctx never ends.
+// Opening the shard again or closing the backend stops the log's reports. If that can happen during Await, pass a ctx that ends,
+// or Await may wait forever.
 func (d *Durable[Offset]) Await(ctx context.Context, end Offset) error {
 	for {
 		d.mu.Lock()

@@ -16,8 +16,8 @@ import (
 type model struct {
 	recs []storage.Located
 	end  storage.Offset
-	// cleaned holds the records that a cleaning removed. A crash may bring them back. The field all contains every
-	// appended record that no crash has removed.
+	// cleaned holds the records that a cleaning removed. A crash may bring them back. The field all holds every appended record,
+	// except those that a crash has lost.
 	cleaned, all []storage.Located
 	// durableEnd is the offset up to which the log is known to be durable. The field steps contains the end offset of each step
 	// that comes after durableEnd.

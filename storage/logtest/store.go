@@ -41,7 +41,7 @@ type Store struct {
 // Clean is called.
 type Factory func(t TB) *Store
 
-// OrphanShards is the first of the shards in which no key belongs to an entity.
+// OrphanShards is the lowest id of the shards that hold only orphans (records that belong to no entity).
 const OrphanShards storage.ShardID = 0x4000
 
 // Index is the storage.Index of the tests. It decodes the keys that the function Key returns.

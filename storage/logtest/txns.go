@@ -110,7 +110,7 @@ func testSupersededTombstones(t *testing.T, f Factory) {
 	s := f(t)
 	log, d := open(t, s, 0)
 	for _, r := range []storage.Record{inTxn(7, 0, txnKey("a", "7")), txnKey("a", "nil"), txnKey("a", "1")} {
-		put(t, log, d, []storage.Record{r}) // one commit for each record
+		put(t, log, d, []storage.Record{r}) // each record gets its own step
 	}
 	s = checkEachView(t, s, 0, func(log storage.Log) {
 		expectRead(t, log, 0, "0 body e/a = 7 pending in 7/0", "1 body e/a = nil", "2 body e/a = 1")

@@ -243,7 +243,7 @@ func testOrphans(t *testing.T, f Factory) {
 	}
 }
 
-// expectOrphans checks the offsets of the orphans with some prefixes.
+// expectOrphans calls LoadOrphans with the key prefixes, and compares the offsets of the visited records with want.
 func expectOrphans(t TB, log storage.Log, want []storage.Offset, prefixes ...[]byte) {
 	t.Helper()
 	var got []storage.Offset

@@ -66,8 +66,8 @@ func (s Stream) PrefixOf(name entity.Name) []byte {
 }
 
 const (
-	idAt      = len(KeyPrefix) + 4 // after the stream, the kind of the name, and the length of the id
-	keySuffix = 16                 // the time and the sequence
+	idAt      = len(KeyPrefix) + 4 // the position of the id in a key: after the stream, the kind of the name, and the id's length
+	keySuffix = 16                 // the size of the time and the sequence number, which end a key
 )
 
 // Bytes returns the stored form of the key.
@@ -79,7 +79,7 @@ func (k Key) Bytes() []byte {
 // IsKey reports whether a key belongs to a history record.
 func IsKey(key []byte) bool { return bytes.HasPrefix(key, []byte(KeyPrefix)) }
 
-// ParseKey is the reverse of Key.Bytes. Skip a record if the result is false.
+// ParseKey is the reverse of Key.Bytes. It returns false if the key does not have that format. Callers skip such a record.
 func ParseKey(key []byte) (Key, bool) {
 	if !IsKey(key) || len(key) < idAt {
 		return Key{}, false

@@ -51,7 +51,7 @@ type Class uint8
 
 const (
 	Samples       Class = iota + 1
-	OffsetChanges       // an undo can reverse them
+	OffsetChanges       // changes of offsets, including deletions and expiries; an undo can reverse them
 	Moves
 	LostTimes
 	MemberEvents

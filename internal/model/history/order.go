@@ -8,15 +8,15 @@ import (
 
 // Place is the place of a stored event in its shard's log. It comes from the Key.
 type Place struct {
-	At       time.Time // earlier than Event.At if the event was repeated
+	At       time.Time // Key.At; earlier than Event.At if the record also counts later repetitions of the event
 	Sequence uint64
 }
 
 // SetPlace gives a stored event its Place in the log, if a state machine has written it. Only for such events does the sequence
-// number show the order in the log.
+// number show the order in the log. An event of the kind Restored, or one with Starts, gets no Place.
 //
-// The watcher's events are ordered by their times instead, which the watcher keeps from going back. Such an event gets only the
-// sequence number of its Place. That number shows whether the event was written before the clock went back: see orderWatched.
+// The watcher's events are ordered by their times instead, and the watcher keeps these times from going back. So a watcher's
+// event gets only Place.Sequence. That number shows whether the event was written before the clock went back: see orderWatched.
 func (e *Event) SetPlace(at time.Time, sequence uint64) {
 	if e.Source != Coordinated {
 		e.Place.Sequence = sequence

@@ -21,7 +21,7 @@ const (
 
 	TopicDeleted   // offsets were deleted together with their topic
 	TopicReturned  // kcoord has put offsets back because their topic has returned
-	TopicMissing   // like TopicDeleted, but the topic exists; only plans give an event this origin
+	TopicMissing   // like TopicDeleted, but the topic exists again; set only in memory, while an undo is planned
 	NewerAtBroker  // a restored group continues from the broker's offsets
 	MayHaveExpired // a deletion at the broker that cannot be told from an expiry
 	LostAtBroker   // __consumer_offsets was truncated
@@ -29,9 +29,9 @@ const (
 	LogDeleted     // the brokers have lost __consumer_offsets
 	PastRefused    // a commit that may have skipped the records of refused transactions
 	WasOff         // a Gap during which history.enable was false
-	ClockWentBack  // a Gap that comes after watched events with later times
+	ClockWentBack  // a Gap after the clock went back; the watcher's earlier events may have later times
 
-	Compaction // any other Gap
+	Compaction // a Gap whose origin is neither WasOff nor ClockWentBack
 	Expiry
 	MovedToBroker // a give-back that has brought kcoord's offsets to the broker
 	Discarded     // kcoord has dropped its copy of a group, and the broker keeps its own offsets
@@ -51,7 +51,7 @@ const (
 // origins describes each Origin. Never reword a phrase: events and saved plans contain it.
 var origins = [...]struct {
 	phrase     string
-	isRepair   bool // an operator's plan can name only these origins; other reasons give Request
+	isRepair   bool // an operator's plan may name this origin in its reason; see OriginOf
 	reversedBy reversal
 	isByClient bool
 }{

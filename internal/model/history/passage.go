@@ -23,7 +23,7 @@ type Outcome uint8
 const (
 	InFlight Outcome = iota
 	Accepted
-	NotAccepted // also if the answer is unknown
+	NotAccepted // the broker has refused the request, or its answer is unknown
 )
 
 // Mark returns a fingerprint of a committed offset, which is enough to find the request that committed it. The fingerprint leaves

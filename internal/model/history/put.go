@@ -26,7 +26,7 @@ func (p Put) Entity() (id string, one bool) { return p.ID, false }
 // durable. Periodic samples of offsets have no such effect.
 type Written struct {
 	Key
-	Bytes int // the size of the key and the value; for a repeated event, only their growth
+	Bytes int // the size of the key and the value, minus that of the record that this one overwrites
 	Hint  Hint
 	// Commit is the encoded event, if the event is an offset commit that replaces an earlier offset. Otherwise it is empty.
 	Commit string
@@ -43,9 +43,8 @@ const (
 	IsExpiry
 )
 
-// HintOf returns the hint for an event. The size of a forward step makes a commit a possible reset only if kcoord knows how far
-// the group's commits usually advance. Without that condition, every group would get a hint when it starts and after each
-// restart.
+// HintOf returns the hint for an event. A commit that jumps far ahead counts as a possible reset only if kcoord knows how far the
+// group's commits usually advance. Without that condition, every group would get a hint when it starts and after each restart.
 func HintOf(e *Event) Hint {
 	isJump := func(c Change) bool {
 		step := c.After.Offset - c.Before.Offset
@@ -72,7 +71,7 @@ func HintOf(e *Event) Hint {
 	return NoHint
 }
 
-// News describes the events that a node has written in some time.
+// News describes the events that a node has written during a period of time.
 type News struct {
 	// Changed lists the groups with new events that may change the result of restore.Mistakes. Each value is the time of the
 	// group's first new event.

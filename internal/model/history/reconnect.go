@@ -7,8 +7,8 @@ import "time"
 // fetch them when it only reconnects.
 const HasFetched = 1 << 63
 
-// MaxStartPause limits the time between a group's last commit before kcoord starts and its first commit afterwards. Within this
-// time, both can count as the work of the same consumer. The value is Flink's default timeout for a checkpoint.
+// MaxStartPause applies when kcoord starts. It is the longest pause between a group's last commit before the start and its first
+// commit afterwards, if both are to count as commits of the same consumer. The value is Flink's default timeout for a checkpoint.
 const MaxStartPause = 10 * time.Minute
 
 // MayContinue reports whether c can be the same process as an earlier committer, on a new connection.
@@ -34,8 +34,8 @@ func (h *Habit) Presume(c Committer) {
 	}
 }
 
-// AwaitsNext reports whether the next commit must be stored as an event if it comes from c. That is so while restore.Judge needs
-// that commit to judge the one before it.
+// AwaitsNext reports whether the next commit must be stored as an event if it comes from c. That is the case if restore.Judge
+// needs the next commit in order to classify the previous one.
 func (h Habit) AwaitsNext(c Committer) bool {
 	return h.flags&awaitsAny != 0 || h.flags&awaitsNewCommitter != 0 && !h.IsOf(c)
 }
@@ -51,8 +51,8 @@ func (h *Habit) LimitUsual(records int64) {
 	}
 }
 
-// IsSettledWith reports whether c was the last one to move the offset, and that commit needs no follow-up. It needs one while
-// restore.Judge must see the next commit to judge it.
+// IsSettledWith reports whether c made the latest commit that moved the offset, and restore.Judge can classify that commit
+// without seeing the next one.
 func (h Habit) IsSettledWith(c Committer) bool {
 	return h.IsOf(c) && h.flags&(awaitsNewCommitter|awaitsAny) == 0
 }

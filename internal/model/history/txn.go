@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Txn has the details of an event of a transactional id. txn.Event says what they mean.
+// Txn has the details of an event of a transactional id. The type txn.Event documents its fields.
 type Txn struct {
 	ID     string // the transactional id; set only in the shard's common history, which covers many ids
 	Rule   uint8
@@ -15,7 +15,7 @@ type Txn struct {
 	// of them happened.
 	SinceFirst, SinceLast time.Duration
 	Before, After         Producer
-	Other                 Actor // only Principal, ClientID and Host
+	Other                 Actor // only its fields Principal, ClientID and Host are set
 	Conn                  uint64
 	Group                 string
 	Code                  int16

@@ -138,7 +138,7 @@ func (r *Record) All(visit func(entity.TopicPartition, *Partition) bool) {
 	}
 }
 
-// Find returns nil if the record lacks the partition. The caller must not change the result.
+// Find returns the record's entry for a partition, or nil if there is none. The caller must not change the result.
 func (r *Record) Find(tp entity.TopicPartition) *Partition {
 	all := r.Topics[tp.Topic].Partitions
 	if i, has := slices.BinarySearchFunc(all, Partition{number: tp.Number}, compareNumbers); has {
@@ -235,12 +235,12 @@ func (r *Record) pass(now time.Time, tp entity.TopicPartition) {
 	}
 }
 
-// Begin records the time began, at which a refused producer started or last committed. That time is zero if it is unknown.
+// Begin records when a refused producer started or last committed. The argument began is that time, or zero if it is unknown.
 //
-// If the group has committed offsets outside a transaction since then, they may cover records that the producer has not
-// processed. The argument lastPlain is the latest time at which such a commit may have happened.
+// The argument lastPlain is the latest time at which the group may have committed offsets outside a transaction. If that is after
+// began, these offsets may cover records that the producer has not processed.
 //
-// Only the first refusal of a transactional id counts, because CommitPlain has already seen the later commits.
+// Only the call after a transactional id's first refusal has an effect, because CommitPlain has already seen the later commits.
 func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
 	if !r.AwaitsBegin(transactionalID) {
 		return
@@ -257,7 +257,7 @@ func (r *Record) AwaitsBegin(transactionalID string) bool {
 	return i >= 0 && !r.Producers[i].HasBegun
 }
 
-// firstRefusal returns the time at which the first partition has entered the record.
+// firstRefusal returns the earliest time at which a partition was added to the record.
 func (r *Record) firstRefusal() int64 {
 	first := r.At
 	for _, p := range r.All {

@@ -29,7 +29,7 @@ const (
 	// NotRestarted means that the group is now exempt from the member check, but that the producers whose commits were refused
 	// have not restarted yet.
 	NotRestarted
-	_ // unused; keeps the next number as released programs know it
+	_ // unused; keeps the value of StaleMember the same as in earlier releases
 	// StaleMember means that the commit comes from a stale member. Kafka refuses such commits too.
 	StaleMember
 )

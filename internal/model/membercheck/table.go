@@ -52,7 +52,7 @@ type Table struct {
 
 type row struct {
 	Group
-	refused  *Record // nil: none; see Record.shrunk
+	refused  *Record // the result of Record.shrunk for the group's Record, or nil if it has none
 	stale    Refusals
 	warnedAt time.Time
 	unlogged int

@@ -1,5 +1,5 @@
-// Package ownership decides whether kcoord or the broker owns a group or a transactional id. The machines of groups and
-// of transactional ids both keep a [State] for each name in memory. Like them, it is deterministic.
+// Package ownership decides whether kcoord or the broker owns a group or a transactional id. The state machines of groups
+// and of transactional ids both keep a [State] for each name in memory. Like these machines, the package is deterministic.
 //
 // # Who owns a name
 //

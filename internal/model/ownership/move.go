@@ -16,7 +16,7 @@ type Phase string
 // Done is the phase that ends a move, whether it was finished or undone. It is never stored.
 const Done Phase = "done"
 
-// Restored is the only phase of a group or transactional id that comes from a restored log. Its requests wait until kcoord has
+// Restored is the phase in which each group or transactional id from a restored log begins. Its requests wait until kcoord has
 // compared it with the broker's state.
 const Restored Phase = "restored"
 
@@ -41,7 +41,8 @@ type Move struct {
 	// The code that calls Mover.Step sets the following fields. A Mover may set Began itself, to restart its time limits.
 	Began time.Time `json:"began"`
 	Stamp Stamp     `json:"stamp"`
-	// IsResumed is true if this phase was logged before a restart, or by an earlier leader.
+	// IsResumed is true if this phase was read back from the log: after a restart, a change of the leader, or a failed write to
+	// the log.
 	IsResumed bool `json:"-"`
 	// IsRetried is true if the previous attempt at this phase has failed.
 	IsRetried bool `json:"-"`

@@ -44,10 +44,10 @@ type Question struct {
 	Recheck bool
 	// IsListed means that the broker has just listed the group or transactional id, so kcoord need not ask the broker.
 	IsListed bool
-	// NoWait means that the question does not wait for a running change of owner. The answer is then Nobody.
+	// NoWait means that the question does not wait if a move delays the requests. The answer is then Nobody.
 	NoWait bool
-	// Found is the result of a look-up on a client's connection, after an answer with IsHidden. It is Broker if the broker has
-	// the group or transactional id, and Kcoord if it does not.
+	// Found is set when a Question is repeated after an Answer with IsHidden. It is the result of asking the broker on the
+	// client's own connection: Broker if the broker has the group or transactional id, and Kcoord if it does not.
 	Found Owner
 	// Fenced is a member that the broker has refused with FENCED_INSTANCE_ID, or nil.
 	Fenced *StaticMember

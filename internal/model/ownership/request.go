@@ -7,8 +7,7 @@ import (
 )
 
 // Request is a request for State.Handle. It is handled even if its group or transactional id is in quarantine because of an
-// unreadable record. A Question is the only request that may have to wait, either for a change of the owner to finish or for the
-// broker.
+// unreadable record. Only a Question may have to wait: for the end of a move, or for the broker's answer.
 type Request interface {
 	Entity() (id string, one bool)
 	isOwnership()

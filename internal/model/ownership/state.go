@@ -34,7 +34,8 @@ const (
 	// maxAskerBytes limits the memory in which a State lists the members whose requests kcoord has forwarded to the broker. It is
 	// enough for groups of 10,000 members.
 	maxAskerBytes = 2 << 20
-	// askerAge is how long after its last forwarded request a member may be dropped from outside.askers to make room.
+	// askerAge is how long outside.askers keeps a member after its last forwarded request. After that, the member may be dropped
+	// to make room.
 	askerAge = time.Minute
 	// mapEntry is the approximate memory of a map's entry without its text, in bytes.
 	mapEntry = 64
@@ -62,7 +63,7 @@ type record struct {
 // outside holds what is known about a group or transactional id that kcoord has not stored.
 type outside struct {
 	Answer
-	at         time.Time // when kcoord learned that the name is new; for a name of the broker, its last use
+	at         time.Time // if the broker owns the name, the time of its last use; otherwise when kcoord got the Answer
 	askers     map[string]time.Time
 	askerBytes int
 	prunedAt   time.Time

@@ -14,7 +14,7 @@ type TxnCommits struct {
 	// WithoutMember is the time of the latest commit that named no member, or zero. Such a commit is forgotten once a later
 	// commit of the same transactional id names a member.
 	WithoutMember                   time.Time
-	TransactionalID, ClientID, Host string // the sender of the commit at the time WithoutMember
+	TransactionalID, ClientID, Host string // the sender of the commit that WithoutMember refers to
 }
 
 // maxTxnCommits limits the length of each list in passedCommits. A full list drops its oldest entry.

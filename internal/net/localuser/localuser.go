@@ -82,7 +82,7 @@ type NotOperatorError struct{ User }
 
 func (e NotOperatorError) Error() string {
 	text := fmt.Sprintf("the user %q may not use this kcoord: use sudo", e.Name)
-	_, err := user.LookupId(strconv.Itoa(e.ID)) // groups count only for users in /etc/passwd
+	_, err := user.LookupId(strconv.Itoa(e.ID)) // fails for a user outside /etc/passwd, whose Unix groups do not count
 	if group := OperatorGroup(); err == nil && group != "" && group != "root" {
 		text += fmt.Sprintf(", or add the user to the group %s", group)
 	}

@@ -63,6 +63,6 @@ func askNetlink(s socket) (Socket, error) {
 	if !isFound || answer.Inode == 0 || answer.RemotePort != question.RemotePort { // if no connection matches, the kernel returns a listening socket
 		return Socket{}, ErrUnknown
 	}
-	local := netip.AddrFrom16(answer.Local).Unmap() // an IPv4 address fills only the first four bytes
+	local := netip.AddrFrom16(answer.Local).Unmap() // only compared with the wildcard, so it is harmless that IPv4 fills only the first four bytes
 	return Socket{local.IsUnspecified(), int(answer.UID), uint64(answer.Inode)}, nil
 }

@@ -18,8 +18,8 @@ import (
 // maxShort limits how many bytes a raw system call transfers, because the garbage collector must wait until the call returns.
 const maxShort = 128 << 10
 
-// Socket either reads or writes. It is fastest if all calls pass the same connection. The zero value is ready for use.
-// It is not safe for concurrent use, and must not be copied after its first use.
+// Socket serves one direction of a connection: use it either for reads or for writes. It is fastest if all calls pass the same
+// connection. The zero value is ready for use. It is not safe for concurrent use, and must not be copied after its first use.
 type Socket struct {
 	nc      *net.TCPConn // the connection to which the field raw belongs
 	raw     syscall.RawConn

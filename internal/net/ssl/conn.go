@@ -20,9 +20,9 @@ const (
 	handshakePatience = 2 * time.Second
 	// maxHandshakeBytes is twice the size of the largest handshake message that Java accepts.
 	maxHandshakeBytes = 64 << 10
-	// maxRecordBytes limits the ClientHello. After the handshake, it limits the bytes that a client may send before they yield
-	// any plain text. The largest TLS record fits. Without this limit, crypto/tls would gather up to 256 KiB, and keep that
-	// buffer as long as the connection.
+	// maxRecordBytes limits the size of the ClientHello. After the handshake, it limits how many bytes a client may send before
+	// TLS yields any plain text. The largest TLS record fits within the limit. Without it, crypto/tls would gather up to 256 KiB,
+	// and keep that buffer until the connection closes.
 	maxRecordBytes = 20 << 10
 )
 
@@ -48,7 +48,7 @@ func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	sock, cfg := &socket{Conn: nc, limit: maxRecordBytes}, s.serverConfig()
 	configFor := cfg.GetConfigForClient
 	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		sock.limit = maxHandshakeBytes // certificates may follow
+		sock.limit = maxHandshakeBytes // the ClientHello has arrived, and the certificates that may follow need more room
 		return configFor(hello)
 	}
 	c, err := s.handshake(ctx, &Conn{Conn: tls.Server(sock, cfg), socket: sock})

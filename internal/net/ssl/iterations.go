@@ -40,7 +40,7 @@ func checkIterations(der []byte, depth int) error {
 	return nil
 }
 
-// cutValue returns false if der does not begin with a valid value.
+// cutValue splits the first ASN.1 value off der. It returns false if der does not begin with a valid value.
 func cutValue(der []byte) (value asn1.RawValue, rest []byte, ok bool) {
 	rest, err := asn1.Unmarshal(der, &value)
 	return value, rest, err == nil

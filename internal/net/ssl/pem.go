@@ -21,7 +21,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// pemBoundary matches the first and the last line of a block. Values in properties files have no line breaks.
+// pemBoundary matches the BEGIN and END lines of a PEM block. pemBlocks adds line breaks around them, because values in
+// properties files have none.
 var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
 
 // pemBlocks returns the blocks whose type has the suffix. It refuses damaged blocks, because a file that is still being

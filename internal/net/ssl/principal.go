@@ -12,8 +12,8 @@ import (
 // Anonymous is Kafka's principal for a client without an identity.
 const Anonymous = "User:ANONYMOUS"
 
-// keywords contains the attributes that have a name in RFC 2253. Go's pkix.Name.String names different attributes than
-// Java does.
+// keywords maps the object identifiers of a subject's attributes to their names in RFC 2253. Go's pkix.Name.String is no
+// substitute, because it has names for a different set of attributes than Java.
 var keywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",

@@ -15,7 +15,8 @@ type protocols struct {
 	suites    []uint16 // nil: Go's defaults
 }
 
-// javaSuite matches the names of cipher suites in Java, which has many that Go lacks.
+// javaSuite matches Java's names of cipher suites. Java has many suites that Go lacks, and the settings may list these without an
+// error.
 var javaSuite = regexp.MustCompile(`^(TLS|SSL)_[A-Za-z0-9_]+_(SHA|SHA256|SHA384|MD5|CCM|CCM_8|SCSV)$`)
 
 func (s Settings) parseProtocols() (p protocols, err error) {

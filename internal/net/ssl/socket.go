@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// maxPlainText is the most that one record carries.
+	// maxPlainText is the most bytes of plain text that one TLS record carries.
 	maxPlainText = 16 << 10
 	// maxUrgentBytes is the size up to which a TLS record is sent without delay. Alerts and key updates are smaller than this.
 	// The records into which crypto/tls splits a long write are larger.
@@ -47,7 +47,7 @@ func (s *socket) read(b []byte) (int, error) {
 	if n := s.arrived.Read(s.Conn, b); n > 0 {
 		return n, nil
 	}
-	return 0, os.ErrDeadlineExceeded // after a timeout, crypto/tls keeps a partial record for the next read
+	return 0, os.ErrDeadlineExceeded // report a timeout, because crypto/tls then keeps a partial record for the next read
 }
 
 // Write gathers or sends a record. It never delays an alert, because the connection may be closed right after it.

@@ -34,7 +34,7 @@ type content struct {
 	own     *tls.Certificate // nil without a key store
 	trusted *x509.CertPool   // nil: the system's authorities
 
-	authorities []*x509.Certificate // the certificates in the pool trusted
+	authorities []*x509.Certificate // the same certificates as in the field trusted, as a list
 }
 
 // sources contains the stores before they are decoded.

@@ -23,16 +23,16 @@ type Limit struct {
 	lastLeft        time.Time // when a served connection last gave up its place by itself
 }
 
-// NewLimit returns a Limit that serves a fixed number of connections at once. A waiting connection can evict a served one that
-// arrived longer ago than the duration patience.
+// NewLimit returns a Limit that serves a fixed number of connections at once. If all places are taken, a new connection waits. It
+// evicts a served connection once the duration patience has passed since the oldest served one arrived.
 //
-// As long as connections keep finishing, each one is also served for at least half of patience. Without this minimum, honest
-// clients in a long queue would evict each other.
+// As long as connections keep finishing, the eviction also waits until the oldest one has been served for half of patience.
+// Without this minimum, honest clients in a long queue would evict each other.
 func NewLimit(places int, patience time.Duration) *Limit {
 	return &Limit{places: places, patience: patience}
 }
 
-// Place belongs to one connection.
+// Place stands for one connection in a Limit, while the connection waits or is served.
 type Place struct {
 	limit   *Limit
 	host    string

@@ -51,7 +51,7 @@ type Request struct {
 	Authorizes bool   // the client's rights must be checked
 	Logins     int    // changes when the client authenticates again, possibly with other rights
 	Broker     int32  // the broker behind the follower
-	Frame      []byte // with its length prefix
+	Frame      []byte // the client's request, including its length prefix
 
 	// KeepsEpoch is always true. It exists for upgrades in which the leader still runs release 0.7.0. Without this field, such a
 	// leader would stop producers by ending their epochs.

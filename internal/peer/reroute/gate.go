@@ -30,7 +30,7 @@ const (
 	refreshTime = 5 * time.Second
 )
 
-// State is the relation between a broker and this gateway.
+// State says whether the quorum routes a broker's clients through this gateway.
 type State int
 
 // The states of a Gate.

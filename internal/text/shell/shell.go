@@ -53,8 +53,9 @@ func Command(format string, values ...any) string {
 
 var lastFlag = regexp.MustCompile(`(--[\w-]+) $`)
 
-// needsEncoding reports whether a quoted word could change on its way to kcoord. Logs escape some characters, and error
-// messages merge spaces. A shell expands $, ` and ! if the double quotes of the log are copied too.
+// needsEncoding reports whether a word needs percent-encoding, because it could change when an operator copies its command from a
+// log or an error. Logs escape some characters, and error messages merge spaces. A shell expands $, ` and ! if the double quotes
+// of the log are copied too.
 func needsEncoding(word string) bool {
 	return strings.HasPrefix(word, "-") || strings.ContainsAny(word, "'\"\\$`!") || strings.Contains(word, "  ") ||
 		strings.ContainsFunc(word, isUnprintable)
@@ -87,7 +88,7 @@ func Quote(word string) string {
 		switch {
 		case r == '\'':
 			b.WriteString(`'\''`)
-		case r == '\n': // $(…) would drop a newline, so take it from IFS, whose third character it is
+		case r == '\n': // $(…) would drop a newline, so use the third character of IFS, which is a newline
 			b.WriteString(`'"${IFS#??}"'`)
 		case isUnprintable(r):
 			b.WriteString(`'"$(printf '` + formatBytes(`\%03o`, word[:size]) + `')"'`)

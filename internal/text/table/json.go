@@ -37,8 +37,9 @@ func (j jsonWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// skipASCII returns the position of the first byte from i on that is 0x7f or higher, or the length of the text. Lower bytes
-// need no escape, because JSON has only white space below 0x20. It tests 16 bytes at once: a dump of a log has gigabytes.
+// skipASCII returns the position of the first byte from i on that is 0x7f or higher, or the length of the text. Lower bytes need
+// no escape, because the only control characters in valid JSON are white space. skipASCII tests 16 bytes at once, because a dump
+// of a log has gigabytes.
 func skipASCII(text []byte, i int) int {
 	const ones, highBits = 0x0101010101010101, 0x8080808080808080
 	rest := text[i:]

@@ -14,7 +14,7 @@ import (
 const (
 	// MaxDepth limits how deeply mappings and lists are nested.
 	MaxDepth = 32
-	// maxAliasedBytes limits the text that aliases repeat.
+	// maxAliasedBytes limits the total size of the text that YAML aliases repeat.
 	maxAliasedBytes = 16 << 20
 )
 
@@ -35,15 +35,17 @@ type Decoder struct {
 func NewDecoder(text []byte, maxEntries int) *Decoder {
 	return &Decoder{
 		parser: yaml.NewDecoder(bytes.NewReader(text)), maxEntries: maxEntries, entries: estimateEntries(text),
-		definesTags: bytes.Contains(text, []byte("%TAG")) && tagDirective.Match(text), // the first search is far quicker
+		definesTags: bytes.Contains(text, []byte("%TAG")) && tagDirective.Match(text), // Contains is far quicker than Match, so it comes first
 	}
 }
 
-// tagDirective matches a line that defines a prefix for tags. The parser would copy the prefix for each value.
+// tagDirective matches a %TAG line, which defines a prefix for tags. The Decoder refuses such lines, because the parser would
+// copy the prefix for each value.
 var tagDirective = regexp.MustCompile(`(^|[\n\r\x{85}\x{2028}\x{2029}\x{feff}])%TAG[ \t]`)
 
-// estimateEntries counts the punctuation that can begin an entry, also in strings and comments. The parser has no limit
-// of its own, and needs hundreds of bytes for each entry.
+// estimateEntries estimates the number of keys and list items before the text is parsed. It counts the punctuation that can begin
+// an entry, even in strings and comments. The estimate is needed because the parser has no limit of its own, and takes hundreds
+// of bytes for each entry.
 func estimateEntries(text []byte) (entries int) {
 	for i, c := range text {
 		switch c {

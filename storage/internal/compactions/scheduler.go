@@ -20,7 +20,7 @@ type Scheduler struct {
 	running     bool
 	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
 	granting    sync.WaitGroup // counts the calls of grant that are using db; Unregister waits for them
-	endManual   func()         // ends the latest context of UntilPostponed
+	endManual   func()         // cancels the context that UntilPostponed has returned last
 }
 
 var (

@@ -27,7 +27,7 @@ type Sender struct {
 	idle syscall.RawConn
 }
 
-// NewSender returns a Sender that replaces a connection after it was silent for the timeout.
+// NewSender returns a Sender. It replaces its connection if the receiver has sent nothing for the duration timeout.
 func NewSender(dial func(context.Context) (net.Conn, error), timeout time.Duration) *Sender {
 	return &Sender{dial: dial, timeout: max(timeout, 3*keepAlive), queued: make(chan struct{}, 1), retry: make(chan struct{}, 1)}
 }

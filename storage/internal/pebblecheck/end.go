@@ -53,7 +53,7 @@ func (w *endWriter) close() {
 	}
 }
 
-// readEnd returns the zero value if the file is missing or torn.
+// readEnd reads from endFile how far the newest WAL was synced. It returns the zero value if the file is missing or torn.
 func (d *Database) readEnd() (syncedEnd, error) {
 	if !slices.Contains(d.names, endFile) {
 		return syncedEnd{}, nil
@@ -68,7 +68,8 @@ func (d *Database) readEnd() (syncedEnd, error) {
 	return syncedEnd{wal: binary.LittleEndian.Uint64(b), length: binary.LittleEndian.Uint64(b[8:])}, nil
 }
 
-// ForgetEnd makes Check accept a closed database that lacks its last writes.
+// ForgetEnd deletes the file that records how far the newest WAL was synced. Check then accepts a closed database that lacks its
+// last writes.
 func ForgetEnd(fs vfs.FS, dir string) error {
 	switch err := fs.Remove(fs.PathJoin(dir, endFile)); {
 	case errors.Is(err, os.ErrNotExist):

@@ -43,7 +43,7 @@ func WrapWAL(wal vfs.File, fs vfs.FS, path string) vfs.File {
 type correctedWAL struct {
 	vfs.File
 	written, synced uint64
-	chunksEnd       uint64     // like written, but without the last padding or the trailer
+	chunksEnd       uint64     // the position in the file after the last chunk, before any padding or trailer
 	end             *endWriter // may be nil
 }
 

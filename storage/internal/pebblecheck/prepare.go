@@ -23,7 +23,7 @@ func (d *Database) DeleteObsoleteWALs() error {
 	return err
 }
 
-// Sync makes everything durable that pebble will read. A killed process may have left its last writes unsynced.
+// Sync syncs the MANIFEST and the WALs that pebble will read, because a killed process may have left its last writes unsynced.
 func (d *Database) Sync() error {
 	err := d.syncManifest()
 	for _, n := range walFiles.numbers(d.names) {
