@@ -48,7 +48,7 @@ type Disk struct {
 	unblocked    atomic.Pointer[time.Time] // when Level was last Blocked
 	backlog      atomic.Int64
 	written      atomic.Int64
-	waiting      atomic.Int32 // writes that have found no space at all
+	waiting      atomic.Int32 // the number of writes that are waiting for space
 	isReclaiming atomic.Bool
 
 	mu       sync.Mutex // held while the file changes

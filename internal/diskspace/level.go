@@ -48,7 +48,7 @@ func (d *Disk) levelOf(u Usage) Level {
 		return Blocked
 	case u.available < reserve/8:
 		return Exhausted
-	case u.available < min(max(d.mostHeld, reserve/4), reserve)/4*3: // the file may never have held the whole reserve
+	case u.available < min(max(d.mostHeld, reserve/4), reserve)/4*3: // if the file has never held the whole reserve, compare with its largest size
 		return Scarce
 	case u.Free < margin+min(max(backlog-reserve/2, 0), reserve):
 		return Full

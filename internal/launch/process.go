@@ -64,7 +64,7 @@ func (p *Process) follow(stderr io.Reader, log func([]byte), started chan<- stru
 			close(started)
 		}
 	}
-	_, _ = io.Copy(io.Discard, stderr) // a line above 1 MB ends the loop, but the rest must be read, too
+	_, _ = io.Copy(io.Discard, stderr) // a line longer than 1 MB ends the loop, but the rest of the log must still be read
 }
 
 // PID returns the process id.

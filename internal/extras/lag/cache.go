@@ -46,7 +46,7 @@ type run struct {
 	took       time.Duration
 	reuseUntil time.Time
 	// forecast is the expected duration of the next run. It is the duration of this run or of the previous one, whichever is
-	// shorter. It is 0 if this run's result was small or had failures.
+	// shorter. It is 0 if there is no previous run, or if this run's result was small or had failures.
 	forecast time.Duration
 }
 
@@ -159,7 +159,7 @@ func (c *Cache) runningFor() time.Duration {
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
 // isCheap reports whether the result is small and has no failures. After such a result, the next computation should be fast. If
-// it is slow instead, many groups have been added or a broker has failed. The old result would hide that, so readers do not fall
+// it is slow instead, many groups have been added or a broker has failed. The old result would hide that, so Recent does not fall
 // back to a cheap result.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 

@@ -56,7 +56,7 @@ type Scanned struct {
 	// A zero time is unknown.
 	Committed        time.Time // the time of the latest commit
 	Rebalanced       time.Time // the time of the latest rebalance; for an empty group, when its last member left
-	RebalancingSince time.Time // zero: no rebalance runs
+	RebalancingSince time.Time // when the running rebalance began; zero if there is none
 	RetainedSince    time.Time // for an empty group, when the retention period of its oldest offset began
 }
 
@@ -94,7 +94,7 @@ type computation struct {
 	logs   [][]*log // by the index of the topic, and the partition
 	filled []int    // the number of logs with records, by the index of the topic
 	stored []int64  // the number of records, by the index of the topic
-	now    int64    // when the end offsets had been read, in milliseconds since 1970
+	now    int64    // the time just after the end offsets were read, in milliseconds since 1970
 
 	hasDeletions bool // some log starts above 0
 }
@@ -124,7 +124,8 @@ type log struct {
 	hasLateGroup atomic.Bool // for Snapshot.LateEnds
 }
 
-// log returns nil if the partition has no range. The topic is an index of Snapshot.topics.
+// log returns the log of a partition, or nil if its start and end offsets are unknown. The argument topic is an index of
+// Snapshot.topics.
 func (c *computation) log(topic, partition int64) *log {
 	if logs := c.logs[topic]; partition < int64(len(logs)) {
 		return logs[partition]
@@ -360,5 +361,5 @@ func (c *computation) index(topic string, of audience) int64 {
 	return i
 }
 
-// millis returns 0 for the zero time.
+// millis converts a time to milliseconds since 1970. It returns 0 for the zero time.
 func millis(t time.Time) int64 { return max(t.UnixMilli(), 0) }

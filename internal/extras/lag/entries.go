@@ -30,12 +30,13 @@ const (
 	// roleUnassigned means that the records after the offset count both as lag and as unassigned. The members subscribe to the
 	// topic, but none has the partition.
 	roleUnassigned
-	// roleLeft: the records count as unassigned, but not as lag. No member of the group subscribes to the topic any more.
+	// roleLeft means that the records count as unassigned, but not as lag. No member of the group subscribes to the topic any
+	// more.
 	roleLeft
 	// roleRest marks one entry that stands for the rest of a subscribed topic: all partitions that have neither an offset nor a
 	// member. Their records count as unassigned.
 	roleRest
-	// roleFailed: the lag is unknown, because the broker has failed for this partition of a share group.
+	// roleFailed means that the lag is unknown, because the broker has returned an error for this partition of a share group.
 	roleFailed
 )
 

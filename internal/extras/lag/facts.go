@@ -9,7 +9,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
-// Investigator is a Source that also provides the facts for a diagnosis that cannot be derived from offsets.
+// Investigator is a Source that also provides Evidence. A diagnosis needs these facts, and cannot derive them from offsets.
 type Investigator interface {
 	// Prepare runs once before the scans of a computation.
 	Prepare()
@@ -159,7 +159,7 @@ func (s *Snapshot) KnowsMembers(g *Group) bool {
 func (e *Evidence) firstToExpire(g *Group) (first diagnosis.Retention) {
 	var unknown diagnosis.Retention
 	for t := range g.allTopics {
-		if !t.IsLate() || t.age == unknownAge { // the broker deletes records by their timestamps
+		if !t.IsLate() || t.age == unknownAge { // the broker deletes records by their timestamps, so without an age the time of deletion is unknown
 			continue
 		}
 		setting := e.RecordRetention[t.Name]
@@ -185,7 +185,7 @@ func timeOf(millis int64) time.Time {
 	return time.UnixMilli(millis)
 }
 
-// duration returns 0 for an unknown age.
+// duration converts an age in milliseconds to a time.Duration. It returns 0 for an unknown age.
 func duration(millis int64) time.Duration {
 	const century = 100 * 365 * 24 * 3_600_000 // a time.Duration overflows at about three centuries
 	return time.Duration(min(max(millis, 0), century)) * time.Millisecond

@@ -27,7 +27,7 @@ type Group struct {
 	WithoutEnd  int // partitions whose start and end offsets no broker has reported
 	WithoutAge  int // partitions with unread records whose age is unknown
 
-	unreadable  int64 // the number of late partitions whose only unread offset may be a marker, and that kcoord may not read
+	unreadable  int64 // the number of late partitions that kcoord may not read, and whose only unread offset may be a marker
 	withoutWait int64 // the number of partitions in which neither timestamps nor arrivals tell whether a record is late
 	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
 	arriving    int64 // the records that arrive per minute in the late partitions
@@ -37,7 +37,7 @@ type Group struct {
 	neverAssigned int64 // the part of unassigned that is in partitions without an offset
 
 	// Times are in milliseconds since 1970.
-	now          int64   // when the computation had read the end offsets
+	now          int64   // the time just after the computation read the end offsets
 	slowest      slowest // the partition that is most likely stuck
 	quiet        int64   // the number of late partitions whose offset does not move
 	stillSince   int64   // since this time, the offset in slowest has not moved, and the group has not gone from empty to having members
@@ -159,7 +159,7 @@ func (g *Group) follow(previous *Group) {
 	if g.withoutWait == 0 && g.unreadable == 0 && g.BeyondEnd == 0 {
 		g.waitingSince = g.now - max(g.recordAge, g.waited)
 	}
-	if previous.partitions != g.partitions || previous.now == 0 { // the lags of different partitions cannot be compared
+	if previous.partitions != g.partitions || previous.now == 0 { // two lags are comparable only if they cover the same partitions
 		return
 	}
 	g.waitingSince = max(g.waitingSince, previous.waitingSince)

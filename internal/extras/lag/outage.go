@@ -48,7 +48,7 @@ func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if now.Sub(o.last) >= 2*diagnosis.Late {
 		return
 	}
-	if f.RebalancingSince.After(o.first) { // the rebalance only waits for the session timeouts of members that could not leave during the outage
+	if f.RebalancingSince.After(o.first) { // the rebalance may only be waiting for the session timeouts of members that could not leave during the outage
 		f.RebalancingSince = time.Time{}
 	}
 	before := o.first.Add(-diagnosis.Late)

@@ -11,7 +11,8 @@ import (
 type Rule struct {
 	// IsIgnored means that kcoord reports no problems (findings) and no metrics for the group. Lists still show its lag.
 	IsIgnored bool
-	// LateAfter is how long a record may wait before the group counts as late. See diagnosis.Facts.
+	// LateAfter is how long a record may wait before the group counts as late. It applies only if it is longer than
+	// diagnosis.Late. See diagnosis.Facts.
 	LateAfter time.Duration
 }
 

@@ -82,7 +82,7 @@ func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
 	})
 }
 
-// HasLeft reports whether the group has members, and none of them subscribes to the given topic.
+// HasLeft reports whether the group has members, and it is certain that none of them subscribes to the given topic.
 func (s *Subscription) HasLeft(topic string) bool {
 	if s.mayReadAny {
 		return false

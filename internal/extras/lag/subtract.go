@@ -96,7 +96,7 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 	if len(rest) == 0 {
 		return nil
 	}
-	if rest[0].Partition == partition && rest[0].Topic == topic { // the partitions usually come in this order
+	if rest[0].Partition == partition && rest[0].Topic == topic { // the calls usually come in the order of wasLate
 		s.foundLate++
 		return &rest[0]
 	}
@@ -238,7 +238,7 @@ func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge 
 	if isLate {
 		g.arriving += l.arrivals.perMinute(s.now)
 	}
-	if !s.HasAges { // kcoord then fetches no records, so aborted ones would make the group look stuck
+	if !s.HasAges { // without ages, kcoord fetches no records, so aborted records would make the group look stuck
 		return 0
 	}
 	if !isLate && w.likely < g.slowest.age { // the group keeps only its late partitions and the slowest one

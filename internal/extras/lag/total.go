@@ -9,7 +9,7 @@ import (
 type Total struct {
 	partitions int64 // the number of partitions whose lag in records is known
 	records    int64 // the sum of their lags
-	age        int64 // the highest known age, in milliseconds; unknownAge only if no known age is above 0
+	age        int64 // the highest known age, in milliseconds; unknownAge if some age is unknown, and no known age is above 0
 	lost       int64 // see Lost
 	maybeLost  int64 // see MaybeLost
 	// recordAge is like age, but leaves out each partition whose only unread offset may be a transaction marker rather than a
@@ -47,7 +47,7 @@ func totalOf(offset int64, log *Range, line *timeline.Line, w timeline.Waiting) 
 	if t.lost > 0 && line != nil {
 		t.lost, hasRecord = line.Lost(offset)
 	}
-	if t.lost == 1 && !hasRecord { // many consumers commit the offset of the marker that follows their last record
+	if t.lost == 1 && !hasRecord { // the deleted offset may be a marker: many consumers commit the offset of the marker that follows their last record
 		t.lost, t.maybeLost = 0, 1
 	}
 	if w.First >= log.End {

@@ -49,11 +49,11 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
-// BeforeStart returns a time before every reset that Undo may miss because kcoord started at the time start. The second result is
-// false if the group was created after that start.
+// BeforeStart returns a time before every reset that Undo may miss because of a start of kcoord. The argument start is the time
+// of that start. The second result is false if the group was created after that start.
 //
-// Undo can miss a reset that happened shortly before the start. Such a reset has an event, but Judge takes the consumer's next
-// commits for further commits of the client that made the reset. That client then looks like a consumer.
+// Undo can miss a reset that happened shortly before the start. Such a reset has an event, but Judge wrongly attributes the
+// consumer's next commits to the client that made the reset. That client then looks like a consumer.
 func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
 	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
 		return start, false

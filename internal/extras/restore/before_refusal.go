@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// BeforeRefusals returns the last known offsets that a group had before the time began. That is when a producer whose commits
-// kcoord refused began its work. If the group had already reached all offsets of a refused commit by then, the result has the
+// BeforeRefusals returns the last known offsets that a group had before a producer with refused commits began its work. The
+// argument began is that time. If the group had already reached all offsets of a refused commit by then, the result has the
 // offsets from before the group reached them.
 //
 // If a later event sets a lower offset, the result has that lower offset, because a transaction can take back an auto-commit. The

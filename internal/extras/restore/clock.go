@@ -74,7 +74,8 @@ func (c *Clock) Timeline(events []history.Event) []history.Event {
 	return slices.DeleteFunc(events, func(e history.Event) bool { return e.Kind == history.Progress && e.At.After(c.Now) })
 }
 
-// withRisingTimes gives each event at least the time of the previous one. So a search by time misses no later event.
+// withRisingTimes returns a copy of the events in which no event has an earlier time than its predecessor. So a split at any time
+// keeps the order of the log.
 func withRisingTimes(events []history.Event) []history.Event {
 	events = slices.Clone(events)
 	for i := 1; i < len(events); i++ {

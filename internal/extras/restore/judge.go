@@ -168,7 +168,7 @@ func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	switch {
 	case v.any(func(m *move) bool { return m.isWhileEmpty }):
 		e.Kind = history.Reset
-		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an operator who asks for an undo may mean this reset and the previous one
+		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an operator who asks for an undo may want to reverse both this reset and the previous one
 			e.Doubt = history.Likely
 		}
 		return e

@@ -29,7 +29,7 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 	mayCount := func(c *change) bool {
 		return c.first().After(since) && c.mayBeMistake() && !c.IsConfirmed() && (!c.onlyCreates() || c.Origin() == history.PastRefused)
 	}
-	if !slices.ContainsFunc(all, mayCount) { // for example, kcoord's commands make only confirmed changes
+	if !slices.ContainsFunc(all, mayCount) { // no change can be a mistake, for example because kcoord's own commands have made them all
 		return nil
 	}
 	chosen := Undo(events, current).Reverses
@@ -80,7 +80,7 @@ const maxLedger = 256
 // ledger tracks the offset changes of one partition in order, to find those that a later change has reversed or replaced.
 type ledger struct {
 	open openChanges
-	// others holds the partition's offset from before each change that is not a mistake.
+	// others holds one offset for each change that is not a mistake: the offset that the partition had before that change.
 	others []int64
 }
 

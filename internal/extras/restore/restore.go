@@ -36,7 +36,7 @@ type Result struct {
 	Continued []Partition
 	// These partitions get no target.
 	CaughtUp []Partition // the change moved them back, and the consumers have read those records again
-	Created  []Partition // the change gave them their first offset, and consumers have moved it since
+	Created  []Partition // the change gave them their first offset, and that offset has moved since
 	Unknown  []Partition // the function At does not know their positions at the requested time
 	// Candidates lists the changes that the operator may mean, oldest first, if Undo cannot choose one. The other fields are zero
 	// then.

@@ -22,7 +22,7 @@ func IsUndecided(e history.Event) bool {
 // findRetries finds the changes that move an offset back and may be late retries of old commits. It sets their fields mayBeRetry,
 // isOneStep and isMadeUp.
 func (t track) findRetries() {
-	const mostRetries = 16 // in a row
+	const mostRetries = 16 // the most commits to search for a return to the previous offset
 	for i, m := range t {
 		if !m.isBack() || m.After.Offset <= 0 {
 			continue

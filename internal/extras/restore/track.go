@@ -17,7 +17,7 @@ type move struct {
 	next history.Position
 
 	wentOn     bool // the sender has committed again, as the same member or on the same connection
-	isOutsider bool // the sender is not a member, although the group has had members, and it has made only a few commits
+	isOutsider bool // the commit looks like a tool's, and its sender has made only a few commits; see findOutsiders
 	// isWhileEmpty means that this commit was made while the group had no members, although members normally commit the
 	// partition's offset.
 	isWhileEmpty    bool
@@ -26,20 +26,20 @@ type move struct {
 	toolRun         *toolRun // nil unless its sender has a tool's client id
 
 	usual    int64 // how many records an ordinary commit advances the offset; 0: unknown
-	pace     int64 // usual, raised to the advance of the sender's commits directly before and after this one
-	expected int64 // pace, raised to the estimated number of records that arrived since the previous commit
+	pace     int64 // the larger of usual and the advances of the sender's commits directly before and after this one
+	expected int64 // the larger of pace and the estimated number of records that arrived since the previous commit
 	// These flags explain why a commit may advance the offset unusually far. isRereading means that the consumer reads records
 	// again. followsReset means that this is its first commit after a reset.
 	isRereading, followsReset bool
-	followsTool               bool              // like followsReset, but the state machine has already recorded a Reset or a deletion
+	followsTool               bool              // like followsReset, but the previous event was stored as more than a plain commit, for example as a Reset
 	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
 	isJump                    bool              // the commit advances the offset much further than the commits before and after it
 	isLone                    bool              // a large advance with a consumer's client id, by a sender that has committed only once
 	isOtherSender             bool              // like isLone, but the advance may have an ordinary size
 	mayBeRetry, isOneStep     bool              // the offset goes back by the size of a few commits (mayBeRetry), or of one (isOneStep)
 	isMadeUp                  bool              // the offset went back, but the consumer has since reached its previous offset again
-	isMinor                   bool              // the offset has since advanced by more records than this change has passed
-	crossesStart              bool              // the change moves the offset past the log's start offset, either the current one or the stored one in start
+	isMinor                   bool              // the offset has since advanced further than this change moved it
+	crossesStart              bool              // the change moves the offset past the log's start offset: the current one, or the one in the field start
 	start                     *history.LogStart // the log start offset that the change passed, as recorded at that time, or nil
 }
 
@@ -73,21 +73,22 @@ func (t track) link(current *history.Position) {
 		m.next = m.After
 		if i+1 < len(t) {
 			next := t[i+1]
-			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // holds even if kcoord restarted between the two commits
+			isSame := m.leadsTo(next) && (m.event.Sender().IsMember() || next.isBack()) && m.event.Sender().MemberID == next.event.Sender().MemberID // this check also works if kcoord restarted between the two commits
 			hasSameSession := next.event.IsCommit && next.Committer == history.SameCommitter
 			m.next, m.wentOn = next.Before, isSame || hasSameSession
 		} else if current != nil && !current.Committed.Before(m.After.Committed) {
 			m.next = *current
 		}
 		// A commit by another client would have left an event in the history. So if the offset has advanced without an event, the
-		// same client has committed again. That does not hold after a Reset. The history keeps a Reset longer than other events,
-		// so it may already have dropped the later ones.
+		// same client has committed again. That does not hold after a Reset: the history keeps a Reset longer than other events,
+		// so the events after the Reset may already be deleted.
 		hasFurtherCommits := m.event.Kind != history.Reset && (m.next.Offset > m.After.Offset || m.event.Count > 1)
 		m.wentOn = m.wentOn || hasFurtherCommits
 	}
 }
 
-// findOutsiders sets isOutsider for the commits of tools in a partition that members have committed before. A sender with two or
+// findOutsiders sets isOutsider for the commits that seem to come from a tool. It starts from the commits that were stored as a
+// Reset, because they have a tool's client id, or come from a non-member in a group that has had members. A sender with two or
 // three commits still counts as a tool, because a script or a web page may keep its connection for several resets.
 func (t track) findOutsiders() {
 	const mostCommits = 3
@@ -192,7 +193,7 @@ func (t track) findConsumers(consumers map[client]bool) {
 		if inRow++; inRow >= runsOfOneClient {
 			consumers[c] = true
 		}
-		if wentOn[c] { // a consumer that loses its connection after one commit is no batch job
+		if wentOn[c] { // this client has also committed repeatedly, so it is a consumer that lost its connection, and not a batch job
 			continue
 		}
 		if m.step()/history.JumpFactor < m.Usual.Records() {
@@ -224,7 +225,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 			continue
 		}
 		isTool := hasToolID(m.event)
-		if usual == unknown && m.isOutsider && !isTool { // a commit is stored as a Reset without a tool's client id only if the group has had members
+		if usual == unknown && m.isOutsider && !isTool { // a Reset without a tool's client id shows that the group has had members
 			usual = members
 		}
 		keepsClientID := m.Committer == history.SameCommitter || m.Committer == history.NewSession
@@ -234,7 +235,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 		m.replacesMembers = usual == members && !isVisitor && m.event.Kind == history.Reset && m.event.Source != history.BrokerPoll
 		switch {
 		case m.event.Sender().IsMember():
-			if usual == unknown || !isVisitor { // a tool can also join the group, so a member that is no known consumer proves little
+			if usual == unknown || !isVisitor { // a tool can also join the group, so a commit by a member that is not a known consumer proves little
 				usual = members
 			}
 		case usual == members && isVisitor:
@@ -313,7 +314,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 		switch progress := m.next.Offset - m.After.Offset; {
 		case m.isForward() && !m.isJump && !m.isRereading && !m.followsReset:
 			usual = cmp.Or(usual, m.step())
-		case m.event.Origin() == history.FirstCommit: // no single commit can have advanced further than the whole progress
+		case m.event.Origin() == history.FirstCommit: // the whole progress since the first commit is an upper bound for the advance of one commit
 			usual = max(progress, 0)
 		case m.isFirst() && progress > 0: // in a watched group, an advance of more than MinJump would have had its own event
 			usual = min(progress, history.MinJump)

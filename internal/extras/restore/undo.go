@@ -22,8 +22,8 @@ const (
 	// as one change if they are at most this far apart. The time is long, because a consumer commits for a partition only after
 	// the next record arrives there.
 	maxQuietTime = 24 * time.Hour
-	// maxOpen is how many changes changesIn searches to find the change that a request belongs to. One is not enough, because the
-	// requests of several changes can be interleaved.
+	// maxOpen limits the search for the change that a request belongs to: changesIn looks at this many changes. One is not
+	// enough, because the requests of several changes can be interleaved.
 	maxOpen = 8
 	// maxCandidates limits Result.Candidates.
 	maxCandidates = 20
@@ -255,7 +255,7 @@ func (c *change) includes(e *change) bool {
 		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
 		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
-	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // at the broker, one plan takes several requests
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // at the broker, one of kcoord's commands needs several requests for a group
 		return c.HasSameCause(&e.Event)
 	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send only one request for a group, so these are two changes
 		return false

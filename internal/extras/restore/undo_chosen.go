@@ -62,8 +62,9 @@ type fate struct {
 	mayHaveReturned          bool // the latest change set the offset Before again, but it may not have taken effect at the coordinator
 }
 
-// confirmsReturn reports whether an unconfirmed commit that restores the offset Before has taken effect at the coordinator. It
-// has if the current offset, now, equals Before, or lies between Before and the higher offset After.
+// confirmsReturn reports whether an unconfirmed commit that restores the offset Before has taken effect at the coordinator. The
+// argument now is the current offset. The commit has taken effect if now equals Before, or if now is above Before and below
+// After.
 func (f *fate) confirmsReturn(now int64) bool {
 	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }

@@ -61,7 +61,9 @@ func (r *Registry) Record(req OldRequest, outcome Outcome, now time.Time) (warn 
 	return warn
 }
 
-// usage finds or adds the usage of a request, and makes it the most recent one. REQUIRES mu.
+// usage finds or adds the usage of a request, and makes it the most recent one.
+//
+// REQUIRES: mu held.
 func (r *Registry) usage(req OldRequest, now time.Time) *Usage {
 	if e, ok := r.usages[req]; ok {
 		r.recent.MoveToFront(e)

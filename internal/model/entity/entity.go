@@ -23,7 +23,8 @@ type Name struct {
 	ID   string
 }
 
-// Entity lets a type that embeds a Name serve as a request to both state machines, that of groups and that of transactional ids.
+// Entity returns the name's id. With this method, a type that embeds a Name can serve as a request to the state machine of
+// groups, and to that of transactional ids.
 func (n Name) Entity() (id string, one bool) { return n.ID, true }
 
 // Topic returns Kafka's internal topic for groups or for transactional ids. The leaders of its partitions are the coordinators.

@@ -90,6 +90,7 @@ type Call struct {
 type Guard interface {
 	// MeansCluster reports whether ApiVersions and UpdateFeatures concern the cluster, and not only kcoord's records.
 	MeansCluster() bool
-	// Do returns why the step is refused, in whole sentences, or "". It fails if the leader cannot be asked.
+	// Do takes one step. If the step is refused, Do returns the reason in whole sentences. It fails if the leader cannot be
+	// asked.
 	Do(ctx context.Context, c Call) (refusal string, err error)
 }

@@ -3,9 +3,10 @@
 //
 // # Commits without an event
 //
-// The first commit of each new consumer gets an event. Its ordinary commits get none, not even after a start of kcoord. A step is
-// ordinary up to JumpFactor times the usual one, or up to MinJump records. The factor applies twice if the previous commit has left
-// the partition out. The first step in a partition is compared with the offset itself. A member that reconnects adds no event.
+// The first commit of each new consumer gets an event. Its ordinary commits get none, not even after a start of kcoord. A commit
+// is ordinary if it advances the offset by at most JumpFactor times the usual amount, or by at most MinJump records. The factor
+// applies twice if the previous commit has left the partition out. If the partition has no usual amount yet, the advance is
+// compared with the offset itself. A member that reconnects adds no event.
 //
 // So a tool's forward reset of an ordinary size has no event in two cases, and an undo cannot find it. Package group decides both.
 //

@@ -70,7 +70,8 @@ func (c *Commit) MayBeOrdinary(causes Cause) bool {
 
 // Habit remembers who commits offsets for a partition, and how far a commit usually advances. It selects the commits that get an
 // event: those that move the offset back, come from another committer than before, or move much further than before. It also
-// selects a tool's Edit. restore.Judge decides later what these commits were.
+// selects a tool's commit that changes only the metadata or the leader epoch (see Edit). restore.Judge decides later what these
+// commits were.
 //
 // In kcoord's own groups, a Habit is soft state, and the zero value means unknown. For an unknown habit, package group judges the
 // commit as a whole, and leaves out the event if the commit is ordinary.
@@ -84,7 +85,7 @@ type Habit struct {
 	flags                habitFlags
 }
 
-// Bits returns the habit as a number. Watched groups store it, so the layout never changes.
+// Bits encodes the habit as a number. The watcher stores this number, so its layout must never change.
 func (h Habit) Bits() uint64 {
 	return uint64(h.client) | uint64(h.session)<<16 | uint64(h.step)<<32 | uint64(h.newCommitters)<<40 | uint64(h.jumps)<<48 | uint64(h.flags)<<56
 }
@@ -271,8 +272,8 @@ func (h *Habit) Note(causes Cause) {
 	}
 }
 
-// IsUnusual reports whether the latest commit must be recorded as an event, even if that commit has not lowered the partition's
-// offset. It is also true for an unknown habit.
+// IsUnusual reports whether the latest commit needs an event for another reason than a lowered offset. It is also true for an
+// unknown habit.
 func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
 
 // Context returns the facts that the history stores with a change of the offset, so that the change can be judged later. The

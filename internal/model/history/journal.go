@@ -41,9 +41,10 @@ type run struct {
 // Begin sets the next sequence number to the end offset of the shard's log. This keeps the keys of events unique across restarts.
 func (j *Journal) Begin(end int64) { j.sequence = uint64(end) }
 
-// Add returns the record of an event, and the effect that reports it. The id must not exceed MaxID.
+// Add returns the record of an event, and the effect that reports when this record is durable. The id must not be longer than
+// MaxID.
 func (j *Journal) Add(name entity.Name, e Event) (Record, Written) {
-	if len(e.Changes) > 0 { // end the name's runs, so that no later event is counted in a record that begins before this event
+	if len(e.Changes) > 0 { // stop counting repetitions for this name, so that no later event is counted in a record that begins before this event
 		j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return r.key.Name == name })
 	}
 	return written(j.nextKey(name, e), e, 0)

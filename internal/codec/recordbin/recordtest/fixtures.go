@@ -132,7 +132,7 @@ const (
 func (l *Line) Want() (outcome string, wantJSON json.RawMessage, rewrite string) {
 	outcome, wantJSON = l.Kafka.Outcome, l.JSON
 	if l.Kafka.TransactionLogRead.Outcome == Ignored && strings.HasPrefix(l.Type, "UnknownTransactionLog") {
-		return Ignored, nil, "" // Kafka ignores the record when it loads the log, although its decoder fails
+		return Ignored, nil, "" // Kafka's decoder fails for this record, but Kafka ignores the record when it loads the log
 	}
 	if len(l.JSONAsHighest) > 0 { // kcoord reads a later version like the highest known one (KIP-915)
 		outcome, wantJSON = Decoded, l.JSONAsHighest

@@ -44,7 +44,7 @@ type Reset struct {
 	Earlier int    // the number of other such changes within ResetWindow
 }
 
-// PastRefused describes a commit that may have skipped records whose own commits kcoord has refused.
+// PastRefused describes a commit that may have skipped records, because kcoord had refused the earlier commits for these records.
 type PastRefused struct {
 	IsTransactional bool
 	WithoutOffset   int // the number of partitions that had no offset before the commit

@@ -94,7 +94,7 @@ func Urgency(f *Facts, findings []Finding) int {
 	return class*len(kinds) + worst.Rank()
 }
 
-// Diagnose returns the findings of a group at a time, the most serious first.
+// Diagnose returns the findings that a group has at the time now, the most serious first.
 func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.IsIgnored {
 		return nil
@@ -318,7 +318,7 @@ func latestRun(all []Rebalance) []Rebalance {
 // its last rebalance is at least half a RebalanceWindow ago.
 func (f *Facts) storm(now time.Time) (s storm) {
 	all := f.Past.Rebalances
-	if f.LateAfter > 0 { // the operator expects such a group's members to come and go
+	if f.LateAfter > 0 { // the group has its own threshold, so the operator expects its members to come and go
 		all = latestRun(all)
 	}
 	if len(all) == 0 || now.Sub(all[len(all)-1].At) >= RebalanceWindow/2 {

@@ -44,15 +44,15 @@ type Facts struct {
 
 	Committed        time.Time // the time of the latest commit or reset
 	Rebalanced       time.Time // the time of the latest rebalance; for an empty group, when its last member left
-	RebalancingSince time.Time // zero: no rebalance runs
+	RebalancingSince time.Time // when the running rebalance began; zero if there is none
 
 	Records, Lost int64
 	LostSince     time.Time     // the group has had lost records since then, or longer
 	Age           time.Duration // the longest wait of an unread record; taken from its timestamp if that fits its arrival time
 	Waited        time.Duration // the longest time that kcoord has seen a record wait
 	LacksAges     bool          // kcoord does not compute ages, because lag.seconds.enable is false
-	// WaitingSince is the earliest time at which any waiting record can have arrived. The record's timestamp may be older than
-	// that.
+	// WaitingSince is the earliest time at which any waiting record can have arrived. A record's timestamp may be older than
+	// WaitingSince.
 	WaitingSince time.Time
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
@@ -71,7 +71,8 @@ type Facts struct {
 	// MinutesOfSlowestPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
 	MinutesOfSlowestPartition float64
 	// TrendPause tells how much of Trend may come from the timing of commits, because the lag always grows between two commits.
-	// It is the increase of the time since the latest commit during the trend's period, divided by the length of that period.
+	// The pause is the time since the group's latest commit. TrendPause is the pause now minus the pause at TrendSince, divided
+	// by the time since TrendSince.
 	TrendPause float64
 
 	// MayHaveMoved means that the facts may be out of date: a second read of the group has not confirmed that Slowest still has

@@ -13,7 +13,7 @@ const tolerance = 0.1
 // kcoord has seen waiting for too long.
 func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	switch {
-	case !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits
+	case !f.hasConsumers(now), f.Members == 0 && now.Sub(f.Committed) >= Late: // the lag always grows between two commits, so after a long pause its growth proves nothing
 		return false, true
 	case !f.HasTrend:
 		return false, false
@@ -79,7 +79,7 @@ func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	case math.IsInf(slowest, 1):
 		return 0, false
 	case f.Members == 1: // a single member reads the slowest partition faster once the other partitions are done
-	case slowest > maxSkew*minutes: // the result depends on which partitions share a consumer
+	case slowest > maxSkew*minutes: // no estimate: the time would depend too much on which partitions share a consumer
 		return 0, false
 	default:
 		minutes = max(minutes, slowest)

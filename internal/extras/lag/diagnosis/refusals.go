@@ -34,7 +34,7 @@ func (f *Facts) isRefused(now time.Time) bool {
 		return IsStalled(f, now) && !f.Committed.After(r.Last)
 	case IsStalled(f, now): // a single refusal can make the application exit
 		return true
-	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // if the producer were a zombie, its successor would have joined or committed
+	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // a zombie producer would stop sooner, or its successor would have joined or committed
 		return now.Sub(r.Since) >= refusalGrace
 	}
 	return r.HasNoOffset && now.Sub(r.Since) >= f.late() // a group without an offset never counts as stalled, so check the time here

@@ -325,7 +325,7 @@ func (s *search) questions() (times []int64) {
 				if at, ok := s.split(before.low, after.high, m.At); ok {
 					times = append(times, at)
 				}
-				if len(s.readings) > 0 { // offsets between the same two knots need the same search by time, so skip those that are not fetched
+				if len(s.readings) > 0 { // offsets between the same two knots need the same search by time, so skip to the next knot, but never skip an offset that has a reading
 					same = max(same, min(after.offset, s.readings[0].offset))
 				}
 			}
