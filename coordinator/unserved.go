@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// unservedFor is how long a group or transactional id stays in the result of Node.Unserved after its client was refused. The
-	// entry must outlast the refusal, because a client that has exited does not repeat its request.
+	// unservedFor is how long a group or transactional id stays in the result of Node.Unserved after its client was refused. It
+	// is long, because a refused client may exit, and then does not repeat its request.
 	unservedFor = 10 * time.Minute
 	maxUnserved = 100
 )

@@ -87,7 +87,7 @@ func (n *Node) checkServed(req group.Request) error {
 		n.unservedGroups.remove(r.Group)
 	case group.ConsumerHeartbeat:
 		err := n.Versions.CheckConsumerGroups()
-		if err != nil && r.MemberEpoch >= 0 { // do not report a group for a member that is only leaving
+		if err != nil && r.MemberEpoch >= 0 { // a member that is only leaving does not put its group into Unserved
 			n.unservedGroups.add(r.Group)
 		}
 		return err

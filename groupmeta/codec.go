@@ -26,8 +26,8 @@ func Some(s string) NullString { return recordbin.Some(s) }
 // and keep such a record. Every other error means that the bytes are damaged or have an incompatible version.
 var ErrUnknownType = recordbin.ErrUnknownType
 
-// ErrUnknownVersion is wrapped by the error for a value with an unknown version, if its record type gets no new versions.
-// records.schema marks such types as frozen.
+// ErrUnknownVersion is wrapped by the error for a value with an unknown version. It applies only to record types that get no new
+// versions, which records.schema marks as frozen.
 var ErrUnknownVersion = recordbin.ErrUnknownVersion
 
 // Key is a pointer to one of the generated key structs.

@@ -11,13 +11,13 @@ import (
 
 // A producer cannot keep its producer id when its transactional id moves between kcoord and the broker. The two have different
 // coordinator epochs, and partitions would refuse the markers with the lower one. So the new owner issues a new producer id. A
-// producerChange record lists the earlier producers that may get this id. All other producers with the old producer id are
-// fenced.
+// producerChange record lists the earlier producers that may get the new producer id. All other producers with the old producer
+// id are fenced.
 //
-// Usually the id moves while the producer waits for a response that contains a producer id anyway. The record is then only needed
-// to answer retries. If the id moves at any other time, the producer's next request gets an abortable error. In transaction
-// version 2, the producer then gets the new producer id in the response to its abort. In version 1, it gets the id from an
-// InitProducerId that names the old one (KIP-360).
+// Usually the transactional id moves while the producer waits for a response that contains a producer id anyway. The record is
+// then only needed to answer retries. After a move at any other time, the producer's next request gets an abortable error. In
+// transaction version 2, the producer then gets the new producer id in the response to its abort. In version 1, it gets the new
+// producer id from an InitProducerId that names the old one (KIP-360).
 
 // Former is the last producer that a transactional id had before it moved between kcoord and the broker.
 type Former struct {
@@ -39,7 +39,7 @@ type producerChange struct {
 	Formers    []Former  `json:"formers"`
 	Next       Producer  `json:"next"`
 	IsAtBroker bool      `json:"atBroker"` // the broker has issued Next
-	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request of Next or of a later producer
+	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request from the producer Next, or a later one
 	At         time.Time `json:"at"`
 
 	// The following fields are kept in this record rather than in records of their own, because they are also needed while the
@@ -76,7 +76,7 @@ func (h *producerChange) followedBy(f Former) []Former {
 		return []Former{f}
 	}
 	all := append(slices.Clone(h.Formers), f)
-	if len(all) > maxFormers { // keep the oldest element, because an idle producer still uses that id
+	if len(all) > maxFormers { // keep the oldest element, because an idle producer still uses its producer id
 		all = slices.Delete(all, 1, 2)
 	}
 	return all
@@ -127,7 +127,7 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	case r.Action == ActAddOffsets:
 		return answered(mustInitialise(r.Version))
 	}
-	return answered(unknownProducerID) // for the code that an abort gets, see call.TxnCodeFor
+	return answered(unknownProducerID) // call.TxnCodeFor may turn this code into success for an abort
 }
 
 // answerRetry answers a producer that repeats an InitProducerId or EndTxn, because the response of the id's previous coordinator

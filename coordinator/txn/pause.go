@@ -1,9 +1,9 @@
 package txn
 
 // Pause keeps the producer of a transactional id from adding partitions. It is used while an operator's marker for a hanging
-// transaction is in flight. Otherwise the marker could end the producer's next transaction. The response is a Result.
+// transaction is in flight. Without the pause, that marker could end the producer's next transaction. The response is a Result.
 //
-// A pause is soft state. If the marker is still missing after a restart, the node retires the producer id.
+// A pause is soft state, so a restart loses it. If the marker is still missing after a restart, the node retires the producer id.
 type Pause struct {
 	TransactionalID string
 	// End is true if the request ends one earlier Pause, instead of beginning a new one.

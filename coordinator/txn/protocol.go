@@ -26,9 +26,11 @@ func protocolOf(version int16) protocol {
 // protocol returns the transaction version of the id's producer. It is valid even if the id is not in memory.
 func (e *entry) protocol() protocol { return cmp.Or(e.seenProtocol, e.storedProtocol) }
 
-// provenProtocol returns the producer's transaction version if the record t proves it, and otherwise protocolUnknown. An aborted
-// transaction proves nothing. After a timeout or a fence, the record has the coordinator's transaction version, even if the
-// producer uses another one. The next Init keeps that value.
+// provenProtocol returns the producer's transaction version if the record t proves it, and otherwise protocolUnknown. It returns
+// protocolNone if t is Empty and all producers are fenced.
+//
+// An aborted transaction proves nothing. After a timeout or a fence, the record has the coordinator's transaction version, even
+// if the producer uses another one. The next Init keeps that value.
 func provenProtocol(t *state.Txn) protocol {
 	if t.Status == state.Empty && t.Producer.Epoch.Fences() {
 		return protocolNone

@@ -49,9 +49,11 @@ func (ListUses) Entity() (string, bool) { return "", false }
 func (n MoveNotes) IsRetired(current Producer) bool { return n.Retired != nil && *n.Retired == current }
 
 // LastUseAtBroker returns when a transactional id that the broker owns was last used, or zero if that is unknown. The arguments
-// are what the broker reports: the id's current producer, and when its latest transaction began. Normally the result is began.
-// But each InitProducerId makes the broker forget that time. If the latest InitProducerId came from kcoord itself, the result is
-// the time that kcoord has stored (LastUsed).
+// are what the broker reports: the id's current producer, and when its latest transaction began.
+//
+// Normally the result is the argument began. But each InitProducerId makes the broker forget that time, and kcoord itself sends
+// one when it retires the id or gives it back. If no producer has used the id since then, the result is the time that kcoord has
+// stored (LastUsed).
 func (n MoveNotes) LastUseAtBroker(current Producer, began time.Time) time.Time {
 	if began.IsZero() && (n.IsRetired(current) || n.NeedsKcoord && current == n.Next) {
 		return n.LastUsed

@@ -15,9 +15,9 @@ type Check struct{ TransactionalID string }
 // Entity is part of Request.
 func (r Check) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// ShareCalendar sets the function with which the machine computes expiry times. The function gets a retention time and its end by
-// the wall clock, and returns how long to wait until the retention time has certainly passed. After a jump of the wall clock,
-// that wait can be longer than the time until end. Like the current time, the function's result is an input of the machine.
+// ShareCalendar sets the function with which the machine computes expiry times. The function gets a retention time, and the wall
+// clock time at which the retention ends. It returns how long to wait until the retention time has certainly passed. After a jump
+// of the wall clock, that wait can last beyond the end. Like the current time, the function's result is an input of the machine.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
@@ -42,7 +42,7 @@ func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bo
 func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	t := s.First()
 	switch {
-	case !t.Of.InMemory && s == &m.aborts: // not Delegate, which could make a timeout wait for other checks
+	case !t.Of.InMemory && s == &m.aborts: // avoid Delegate here: it can pause the queue, which would delay timeouts
 		s.Postpone(t, m.now) // the timer fires again later if the id is unreadable
 		out.Effect(Check{t.Of.id})
 	case !t.Of.InMemory:

@@ -38,7 +38,7 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	default:
 		undo = shell.Command("kcoord downgrade --to %s --yes", from.Version) + noteLevels(from.Levels, to.Levels.Lowered(from.Version))
 	}
-	// Use the method Log, because Info writes nothing if the log level is above info.
+	// Use the method Log, which writes at every log level, so that the audit entry is never filtered out.
 	e := v.o.Log.Log().Str(zerolog.LevelFieldName, zerolog.LevelInfoValue).Str("audit", "versions").
 		Stringer("from", from.Version).Stringer("version", to.Version).Int64("epoch", to.Epoch)
 	if c.By != nil {
@@ -54,8 +54,8 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 // cluster instead of kcoord.
 var ownFeatures = []metadataversion.Feature{metadataversion.TransactionVersion, metadataversion.GroupVersion}
 
-// noteLevels returns a shell comment that lists the feature levels that undoing a change does not restore, or "" if there are
-// none.
+// noteLevels returns a shell comment for the command that undoes a change. The comment lists the feature levels that this command
+// does not restore. It is "" if there are none.
 func noteLevels(before, afterUndo metadataversion.Levels) (note string) {
 	for _, f := range ownFeatures {
 		if before[f] != afterUndo[f] {

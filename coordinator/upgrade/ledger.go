@@ -58,7 +58,7 @@ func (l *ledger) hasLostEpochs() bool {
 	return l.LostEpochs || deletes(l.Rewrite) || deletes(l.Last)
 }
 
-// Rewrite is the stored progress of a rewrite. After a crash, the counts may lack up to chunkRecords of the latest records.
+// Rewrite is the stored progress of a rewrite. After a crash, each count may be too low by up to chunkRecords.
 type Rewrite struct {
 	From            string            `json:"from"`
 	To              string            `json:"to"`
@@ -108,9 +108,9 @@ type Finalized struct {
 	// PrefersCluster is true if requests from the tool kafka-features apply to the cluster by default, and not only to kcoord. It
 	// is false in data that older releases have created.
 	PrefersCluster bool
-	// ClusterHadGroupVersion is true if kcoord has seen group.version turned on in the cluster. It tells a cluster that has
-	// turned the feature off apart from an older one that never had it. The field is updated only while the cluster can still be
-	// downgraded to Kafka 3.
+	// ClusterHadGroupVersion is true if kcoord has seen group.version turned on in the cluster. If the feature is off now, the
+	// field shows whether the cluster has turned it off or has never had it. The field is cleared once the feature is off and
+	// none of kcoord's consumer groups is affected. It is updated only while the cluster can still be downgraded to Kafka 3.
 	ClusterHadGroupVersion bool
 	// HasLostEpochs is true if a downgrade has ever deleted records. These records may have stored the epochs of consumer groups.
 	HasLostEpochs bool
@@ -298,7 +298,8 @@ func (l *ledger) hasMovesNote() bool { return l != nil && l.Features[movesFeatur
 // REQUIRES: v.mu held.
 func (v *Versions) store(l *ledger) error {
 	f, err := l.finalized()
-	// During a rewrite, wait for disk space instead of failing, because the end of the rewrite is stored only once.
+	// Skip the check for disk space during a rewrite, so that the write waits for space instead of failing. A failure to store
+	// the end of the rewrite would not be retried.
 	if err == nil && v.o.CheckRoom != nil && v.ledger.Rewrite == nil {
 		err = v.o.CheckRoom()
 	}

@@ -57,7 +57,7 @@ type place struct {
 type report struct {
 	path string // "": there is no file, and losses are only counted
 	f    *os.File
-	size int64 // the bytes of the file's complete lines
+	size int64 // the total length of the file's complete lines, in bytes
 	// reported has the records that the file already lists. The rewrite may visit them again, and must not list them twice.
 	reported map[place]bool
 

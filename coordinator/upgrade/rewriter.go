@@ -70,8 +70,8 @@ func (w *rewriter) rewriteShard(s *Shard) (finished bool, err error) {
 // during a pass.
 const maxPasses = 3
 
-// passes goes through a shard's records repeatedly, until nothing is left to rewrite. Then it removes the obsolete records from
-// the log.
+// passes goes through a shard's records until nothing is left to rewrite, and then removes the obsolete records from the log. It
+// returns false if some records must wait for open transactions, or if maxPasses passes were not enough.
 func (w *rewriter) passes(s *Shard) (finished bool, err error) {
 	// Wait until the records that the shard has appended in the old version are durable. Otherwise the compactor does not show
 	// them.

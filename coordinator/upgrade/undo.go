@@ -113,8 +113,8 @@ func readShard(b stoppedLog, id storage.ShardID) (s shardRecords, err error) {
 	})
 }
 
-// continues reports whether s can be a later state of the same shard as the argument earlier. That is the case if appending
-// records can lead from earlier to s.
+// continues reports whether s can be a later state of the shard whose earlier records are in the argument. That is the case if s
+// can result from appending records to that earlier log.
 func (s shardRecords) continues(earlier shardRecords) bool {
 	for at, r := range s.byOffset {
 		old := earlier.byOffset[at]

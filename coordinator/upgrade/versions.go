@@ -44,8 +44,8 @@ type Versions struct {
 	problem string
 }
 
-// Open reads the finalized version from the backend. If the backend is empty, Open stores the latest version. The stored version
-// does not change with a newer release of kcoord, but only when an operator upgrades it.
+// Open reads the finalized version from the backend. If the backend is empty, Open stores the latest version that all nodes know.
+// A newer release of kcoord keeps the stored version until an operator upgrades it.
 func Open(o Options) (*Versions, error) {
 	l, err := readLedger(o.Backend)
 	if err != nil {

@@ -89,7 +89,7 @@ func (in *instance) writeInvoices(ctx context.Context, limit int) error {
 	return in.ProduceSync(ctx, invoicesFor(in.orders)...).FirstErr()
 }
 
-// commit aborts the transaction if the coordinator refuses its offset.
+// commit commits the transaction with its offset. If the coordinator refuses the offset, commit aborts the transaction instead.
 func (in *instance) commit(ctx context.Context, member string, generation int32) error {
 	if err := in.sendOffset(ctx, member, generation); err != nil {
 		return errors.Join(fmt.Errorf("%s cannot commit: %w", in.id, err), in.EndTransaction(ctx, kgo.TryAbort))

@@ -47,7 +47,7 @@ func New(s Sender) *Client {
 //
 // A LeaveGroup without a response is not repeated, because a late LeaveGroup can do harm. The call then fails with ErrUnanswered.
 //
-// If __consumer_offsets or __transaction_state does not exist yet, the call makes the brokers create the topic that it needs.
+// The call makes the brokers create the coordinator's topic (__consumer_offsets or __transaction_state) if it does not exist yet.
 func (c *Client) Coordinator(ctx context.Context, name entity.Name, req kmsg.Request) (kmsg.Response, error) {
 	return retry(ctx, func() (kmsg.Response, error) {
 		found, err := c.locate(ctx, name.Kind, []string{name.ID}, strict)
@@ -176,8 +176,9 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 	case err != nil:
 		return nil, err
 	case len(first.brokers) == 1:
-		// The FindCoordinator request may reach a different broker than the Metadata request did, and that broker's answer may be
-		// stale. So accept the answer only if it names no other broker.
+		// Metadata lists only one broker. But the FindCoordinator request may reach a different broker than the Metadata request
+		// did, and that broker's answer may be stale. So accept the answer only if the listed broker is the only coordinator in
+		// it.
 		isOther := func(f kmsg.FindCoordinatorResponseCoordinator) bool {
 			return f.ErrorCode == 0 && f.NodeID != first.brokers[0].NodeID
 		}
@@ -199,7 +200,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 		found    coordinators
 	}
 	all, err := poll(ctx, c, brokers, r, func(ctx context.Context, node int32) (dated, error) {
-		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // ask first, so that the coordinators are at least as new as v
+		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // read the view first, so that the coordinators are at least as new
 		if err != nil {
 			return dated{}, err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Finding says whether a group or transactional id exists at a broker. Has means nothing if Err is set.
+// Finding says whether a group or transactional id exists at a broker. The field Has is valid only if Err is nil.
 type Finding struct {
 	Has bool
 	Err error

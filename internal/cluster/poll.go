@@ -16,8 +16,8 @@ const (
 	askedAtOnce, maxAsked = 3, 8
 	// After its first answer, a poll waits up to secondWait for the second answer, and then up to thirdWait for the third.
 	secondWait, thirdWait = time.Second, 250 * time.Millisecond
-	// maxOverdue is the timeout of a poll's request to one broker. Later polls skip the broker while that request is still
-	// running. So a hanging broker delays polls only about once per maxOverdue.
+	// maxOverdue is the timeout of a poll's request to one broker. If a poll ends before that request does, later polls skip the
+	// broker until the request has ended. So a hanging broker delays polls only about once per maxOverdue.
 	maxOverdue = 10 * time.Second
 )
 

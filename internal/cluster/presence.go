@@ -124,8 +124,8 @@ func PresenceOf(ctx context.Context, broker kmsg.Requestor, id string, q Query) 
 	return all[0], all[0].Err
 }
 
-// needs reports whether the describe request for groupType must include the group id. p has the results of the earlier requests
-// for that group.
+// needs reports whether the group with the given id must be part of the describe request for groupType. p has the results of the
+// earlier requests for that group.
 func (q Query) needs(groupType, id string, p Presence) bool {
 	switch {
 	case p.Err != nil:
@@ -148,7 +148,7 @@ func (p *Presence) apply(groupType string, answer describedGroup) {
 	case answer.isShown():
 		answer.LacksConsumers = p.LacksConsumers
 		*p = answer.Presence
-	case code == 0, code == kerr.InvalidGroupID.Code: // only a classic group can have the empty name
+	case code == 0, code == kerr.InvalidGroupID.Code: // not this type; only a classic group can have the empty name
 	case code == kerr.GroupIDNotFound.Code:
 		// Only the error message distinguishes a missing group from a group of another type.
 		if answer.hasMessage(" is not a classic group.") {

@@ -22,7 +22,7 @@ const (
 	CleanupPolicyKey    = "cleanup.policy"            // of a topic
 )
 
-// Forever is the retention time that KnownSettings reports if the real one is unlimited, or longer than a century.
+// Forever is the retention time that the methods of KnownSettings return if the real one is unlimited, or longer than a century.
 const Forever = 100 * 365 * 24 * time.Hour
 
 // KnownSettings contains some settings of a broker or a topic. If Err is nil, the settings are within the maximum age that the
@@ -130,8 +130,7 @@ func readSettings(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigRe
 	all := make(map[string]KnownSettings, len(resources))
 	switch {
 	case err != nil:
-		// If the whole request fails with a Kafka error code, the login has failed. That does not count as a refusal to show the
-		// settings.
+		// A Kafka error code in err can only come from a failed login. So it does not count as a refusal to show the settings.
 		for _, resource := range resources {
 			all[resource] = KnownSettings{Err: err, IsRefused: errors.Is(err, ErrUnsupported)}
 		}

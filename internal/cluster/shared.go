@@ -45,9 +45,9 @@ type sharedResponse struct {
 	err     error  // set only if the request had a single caller
 }
 
-// Send merges req with concurrent requests if it can. If the merged request fails, Send sends req again by itself, because
-// another caller's group or topic may have caused the failure. It does the same if the broker is too old to answer for several
-// groups or ids at once.
+// Send merges req with concurrent requests if it can. If the merged request fails, Send repeats req as a separate request,
+// because another caller's group or topic may have caused the failure. It does the same if the broker is too old to answer for
+// several groups or ids at once.
 func (s *sharingSender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	form, names, isRead := readFormOf(req)
 	if !isRead || len(names) > maxSharedNames || !reflect.DeepEqual(form.request(names), req) {

@@ -75,11 +75,11 @@ func (v view) progress() (sum int64) {
 	return sum
 }
 
-// deposes reports whether v proves that the other view is outdated. That is so if the source of the other view claims to lead a
-// partition for which v has a later leader epoch.
+// deposes reports whether v proves that the other view is outdated. The proof is a partition for which v has a later leader
+// epoch, while the broker that gave the other view still claims to lead it.
 //
-// If kcoord's account may not see the epochs, deposes checks instead whether that source is missing from v's live brokers. The
-// controller removes a broker from the live ones if it cannot reach it.
+// If kcoord's account may not see the epochs, deposes checks instead whether that broker is missing from v's live brokers. The
+// controller removes a broker from the live ones if it cannot reach that broker.
 func (v view) deposes(other view) bool {
 	if len(v.topic.Partitions) == 0 || len(other.topic.Partitions) == 0 {
 		return !slices.Contains(v.live(), other.source)
@@ -106,9 +106,9 @@ func (v view) live() (ids []int32) {
 	return ids
 }
 
-// pollOrder returns the live brokers in the order in which they are asked. The preferred ones come first. Then comes one broker
-// of each rack, because a whole rack may lose contact with the controller, and would give only stale answers. The order is
-// stable, so that few connections are needed.
+// pollOrder returns the live brokers in the order in which they are asked. The preferred ones come first. The others follow with
+// one broker from each rack in turn. That is because a whole rack may lose contact with the controller, and would then give only
+// stale answers. The order is stable, so that few connections are needed.
 func (v view) pollOrder(preferred []int32) []int32 {
 	rank, inRack := map[int32]int{}, map[string]int{}
 	for _, b := range slices.SortedFunc(slices.Values(v.brokers), func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }) {

@@ -10,8 +10,8 @@ import (
 
 // Surveyor is implemented by Brokers that can describe the producers of each partition.
 type Surveyor interface {
-	// Survey asks partitions to describe their producers. The argument named only selects the partitions, and nil selects all. An
-	// error means that the cluster cannot be reached.
+	// Survey asks the given partitions to describe their producers. If the list is nil, it asks all partitions. An error means
+	// that the cluster cannot be reached.
 	Survey(ctx context.Context, only txn.Topics) (Survey, error)
 }
 

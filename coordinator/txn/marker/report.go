@@ -34,8 +34,8 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	var topics []txn.Topic
 	for i := range j.targets {
 		p := &j.targets[i]
-		// Do not report a commit's markers for __consumer_offsets until all its markers are written. A report would remove these
-		// partitions from the transaction, and that would let kcoord copy their offsets to the broker too early.
+		// Leave out a commit's markers for __consumer_offsets until all markers of the transaction are written. A report would
+		// remove these partitions from the transaction. kcoord could then copy the transaction's offsets to the broker too early.
 		if p.state != state || p.reported || state == written && j.Commit && p.topic == txn.OffsetsTopic {
 			continue
 		}

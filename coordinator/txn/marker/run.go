@@ -67,7 +67,7 @@ func (s *Sender) step() time.Duration {
 	return s.idleTime(now)
 }
 
-// retryGroups sends markers again to the shards of groups that have failed to store them.
+// retryGroups repeats the markers that a shard of groups has failed to store.
 func (s *Sender) retryGroups(now time.Time) {
 	type retry struct {
 		j      *job
@@ -95,8 +95,8 @@ func (s *Sender) retryGroups(now time.Time) {
 
 func (p *target) ready(now time.Time) bool { return p.state == pending && !now.Before(p.retryAt) }
 
-// leader returns the leader of a target, if a recent route has one. An answer that the topic does not exist is used
-// only once, because the topic may have been created since then.
+// leader returns the leader of a target, if a recent route has one. If the route says that the topic does not exist, the leader
+// counts as unknown. So each attempt looks the topic up again, because it may have been created since then.
 func (s *Sender) leader(p *target, now time.Time) (int32, bool) {
 	k, cached := s.routes[p.topic]
 	leader, known := k.Leaders[p.index]
@@ -245,7 +245,7 @@ type batch struct {
 	node  int32
 	jobs  []batched
 	epoch int32 // the coordinator epoch
-	leap  int32 // the highest target.leap of the partitions that have refused epoch; 0 if none has
+	leap  int32 // the largest target.leap among the partitions that refused this batch's epoch; 0 if none did
 }
 
 type batched struct {
@@ -287,7 +287,7 @@ func (s *Sender) write(b *batch) {
 	defer cancel()
 	b.epoch = s.Epoch()
 	resp, err := s.o.Brokers.Write(ctx, b.node, b.request(b.epoch))
-	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // Close needs no new epoch: the next Sender starts higher
+	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // skip this during Close: the next Sender has a higher epoch
 		s.raiseEpoch()
 	}
 	now := time.Now()

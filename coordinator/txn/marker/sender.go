@@ -43,7 +43,7 @@ type Marker struct {
 	TransactionalID    string
 }
 
-// Options are the parts that a Sender uses.
+// Options are the dependencies and settings of a Sender.
 type Options struct {
 	Brokers Brokers // nil: markers are written only to groups
 	// Group writes a marker to a partition of __consumer_offsets, which is a shard of groups. It calls reply once, possibly
@@ -61,8 +61,10 @@ type Options struct {
 	// refuse markers with a lower one.
 	CoordinatorEpoch int32
 	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. All
-	// later Senders must start above it. It must fail if this node is no longer the leader of its quorum. If it is nil, the
-	// Sender increments the epoch after a lost response, and a marker waits while its partition has seen a higher epoch.
+	// later Senders must start above that epoch. The function must fail if this node is no longer the leader of its quorum.
+	//
+	// If the field is nil, the Sender only increments the epoch after a lost response. A marker then waits as long as its
+	// partition has seen a higher epoch.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	Log             zerolog.Logger
 }
@@ -107,7 +109,7 @@ type target struct {
 	backoff    time.Duration // the latest wait before another attempt
 	routeAfter time.Time     // the leader must have been looked up after this time
 	absences   int           // successive answers that the partition does not exist
-	leap       int32         // the latest step for raising the coordinator epoch; each refusal doubles it
+	leap       int32         // how far to raise the coordinator epoch after this partition refused it; doubles each time
 	reported   bool          // the shard was told that the target is written or deleted
 	logged     bool          // a warning about a failure was logged
 	failure    string        // why the latest attempt failed, for Obstacle

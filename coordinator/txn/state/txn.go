@@ -12,9 +12,9 @@ import (
 type Txn struct {
 	Status   Status
 	Producer Producer
-	// Previous is the producer id before the current one, while the producer may still use it. That is possible if the response
-	// with the current id was lost, and the producer retries its request. At other times, Previous is the current producer id, as
-	// in Kafka, or NoProducerID.
+	// Previous is the producer id before the current one, as long as the producer may still use it. The producer does so if it
+	// retries the request that issued the current id, because the response was lost. At other times, Previous is the current
+	// producer id, as in Kafka, or NoProducerID.
 	Previous ProducerID
 	// Next is the producer id that replaces the current one when this transaction is complete. It is set if the transaction has
 	// used up the last epoch. NextEpoch belongs to two-phase commit (KIP-939). kcoord reads NextEpoch, but does not write it.
@@ -72,7 +72,7 @@ func (t *Txn) With(topics Topics, version int16, now time.Time) Txn {
 	if t.Status != Ongoing {
 		n.Topics, n.Started = nil, n.Updated
 	}
-	// This request shows that the producer has got its current producer id. So a later request with the previous id cannot be a
+	// A producer that adds partitions has received its current producer id. So a later request with the previous id cannot be a
 	// retry.
 	n.Previous, n.Version = t.Producer.ID, version
 	n.Topics = n.Topics.With(topics)

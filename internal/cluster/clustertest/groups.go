@@ -18,7 +18,7 @@ type Group struct {
 	Epoch        int32  // set only for a consumer group
 	Members      []Member
 	Topic        string // the topic that the members read
-	HasPending   bool   // an open transaction would replace each of the group's committed offsets
+	HasPending   bool   // an open transaction has a pending offset for each of the group's committed offsets
 	IsDenied     bool   // kcoord's account has no right on the group
 }
 

@@ -30,7 +30,7 @@ func (b *Broker) Metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 		}
 	}
 	hasID := func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }
-	ignoresNames := slices.ContainsFunc(req.Topics, hasID) // as Kafka does
+	ignoresNames := slices.ContainsFunc(req.Topics, hasID) // like Kafka, ignore topics given by name if any has an id
 	for _, asked := range req.Topics {
 		if !ignoresNames {
 			resp.Topics = append(resp.Topics, b.topicMetadata(*asked.Topic))

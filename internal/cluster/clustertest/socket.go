@@ -123,8 +123,8 @@ func Listen(t testing.TB, serve func(net.Conn)) *Socket {
 // Addr returns the address of the port.
 func (s *Socket) Addr() *net.TCPAddr { return s.listener.Addr().(*net.TCPAddr) }
 
-// HangUp closes the open connections. As soon as one breaks, kcoord opens a new connection to check the broker. The lock keeps
-// HangUp from closing that new one too, which would make the broker look dead.
+// HangUp closes the open connections. As soon as one breaks, kcoord opens a new connection to check the broker. HangUp holds the
+// lock throughout, so that it does not close that new connection too, which would make the broker look dead.
 func (s *Socket) HangUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,7 +49,7 @@ func endpointTokens(s Settings, u *url.URL, options map[string]string) (tokenSou
 		return nil, err
 	}
 	e.client = &http.Client{Transport: transport, Timeout: endpointTimeout, CheckRedirect: func(*http.Request, []*http.Request) error {
-		return http.ErrUseLastResponse // the credentials are only for this URL
+		return http.ErrUseLastResponse // follow no redirect, because the credentials are only for this URL
 	}}
 	return e.current, nil
 }
@@ -106,8 +106,8 @@ func (e *endpoint) current(ctx context.Context) (string, error) {
 
 // request returns a new token. The lifetime is zero if the server does not report it.
 //
-// It does not use package x/oauth2, which always URL-encodes the id and the secret. Kafka's clients do that only on
-// request, because some servers do not decode them.
+// It does not use package x/oauth2, which always URL-encodes the client id and the secret. Kafka's clients encode them only if a
+// setting says so, because some servers do not decode them.
 func (e *endpoint) request(ctx context.Context) (token string, lifetime time.Duration, err error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if e.scope != "" {

@@ -41,8 +41,8 @@ func (u kerberosUser) clientsByKDC() ([]*client.Client, error) {
 		clients = append(clients, c)
 	}
 	if slices.ContainsFunc(realms, func(r config.Realm) bool { return r.Realm != own && len(r.KDC) > 1 }) {
-		// A broker in another realm needs a KDC of each realm. The clients above cover only some of these pairs, so add one that
-		// knows all KDCs.
+		// A login to a broker in another realm needs one KDC of the user's realm and one of the broker's realm. The clients above
+		// cover only some of these pairs, so add a client that knows all KDCs.
 		clients = append(clients, withAll)
 	}
 	return clients, nil

@@ -112,11 +112,11 @@ func (u kerberosUser) fromCache(conf *krb5Conf) (*client.Client, error) {
 	return c, nil
 }
 
-// kinit returns a client that has a ticket-granting ticket, and no keytab. With a keytab, the library would renew the
-// ticket in the background. After a change of the key, its failed attempts could lock the account.
+// kinit returns a client that has a ticket-granting ticket, and no keytab. With a keytab, the library would renew the ticket in
+// the background. After a change of the key, these renewals would fail, which could lock the account.
 func kinit(c *client.Client) (*client.Client, error) {
 	if !c.Credentials.HasKeytab() {
-		return c, c.Login() // only checks that the ticket has not expired
+		return c, c.Login() // with a ticket cache, Login only checks that the ticket has not expired
 	}
 	realm, name := c.Credentials.Domain(), c.Credentials.CName()
 	req, err := messages.NewASReqForTGT(realm, c.Config, name)

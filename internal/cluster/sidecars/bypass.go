@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// SharedPorts describes a sidecar that takes over its broker's ports. The broker must then listen on loopback instead. Its
-// advertised addresses do not show whether it has made that change, because they stay the same. The nodes of a quorum exchange
-// this type as JSON.
+// SharedPorts describes a sidecar that takes over its broker's ports. The broker must then listen on loopback instead. The
+// broker's advertised addresses stay the same, so they do not show whether it has moved to loopback. The nodes of a quorum
+// exchange this type as JSON.
 type SharedPorts struct {
 	Upstreams []string `json:"upstreams"` // where the broker must listen
 	AreTaken  bool     `json:"areTaken"`  // the sidecar holds all ports

@@ -96,8 +96,8 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is a stricter form of HasSidecar: it returns false if the broker's settings are unknown. Unknown settings are
-// accepted only if kcoord's account is not allowed to read the brokers' settings.
+// reachesSidecar is a stricter form of HasSidecar: it returns false if the broker's settings are unknown. It makes an exception
+// if kcoord's account is not allowed to read the brokers' settings.
 //
 // For a broker that is down, reachesSidecar uses the last known settings. The broker may restart with other settings, but that
 // risk exists for every broker once kcoord has taken over a group or transactional id.
@@ -154,9 +154,9 @@ type Detector struct {
 	has   bool
 }
 
-// HasDataBrokers reports whether a live broker has no sidecar. A broker that has no replica of __consumer_offsets or
-// __transaction_state counts at once. A broker with such a replica counts only after startDelay, because its sidecar may still be
-// starting. The same delay applies to all brokers while no such replicas are known.
+// HasDataBrokers reports whether a live broker has no sidecar. Such a broker counts at once if it has no replica of
+// __consumer_offsets or __transaction_state. If it has a replica, it counts only after startDelay, because its sidecar may still
+// be starting. The same delay applies to all brokers while the replicas of these topics are unknown.
 func (d *Detector) HasDataBrokers(now time.Time, f Facts) bool {
 	without := slices.DeleteFunc(slices.Clone(f.Live), func(broker int32) bool { _, exists := f.Sidecars[broker]; return exists })
 	if len(without) == 0 {

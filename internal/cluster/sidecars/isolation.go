@@ -40,8 +40,8 @@ const (
 	// isolationDelay is the minimum time for which the quorum must work without this node before the node counts as isolated.
 	isolationDelay    = 10 * time.Second
 	isolationInterval = time.Second
-	// evidenceLifetime is how long the result LeftOut stays valid if the next checks get no answer. It keeps a single check
-	// without an answer from restarting the wait of isolationDelay.
+	// evidenceLifetime is how long the result LeftOut of a check stays valid if the next checks get no answer. So a single
+	// unanswered check does not restart the wait of isolationDelay.
 	evidenceLifetime = 5 * time.Second
 )
 
@@ -66,7 +66,7 @@ func (i *Isolation) Run(ctx context.Context, fetchTimeout time.Duration, look fu
 		}
 		markJudged()
 	}
-	var first, latest time.Time // the first and the latest result LeftOut in the current series
+	var first, latest time.Time // the times of the first and the latest LeftOut result in the current series
 	for ctx.Err() == nil {
 		found := look(ctx)
 		switch {

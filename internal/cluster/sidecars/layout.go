@@ -22,7 +22,7 @@ type Node struct {
 	ID        int32    // the sidecar's node id in its quorum
 	Broker    int32    // the id of its broker; -1 until the sidecar has identified it
 	Addresses []string // the addresses of all its listeners
-	IsLost    bool     // its broker sends clients elsewhere
+	IsLost    bool     // clients cannot find this sidecar, for example because its broker sends them elsewhere
 	IsGone    bool     // it no longer answers the leader, so the other fields may be outdated
 
 	Shared *SharedPorts // nil unless the sidecar takes over its broker's ports

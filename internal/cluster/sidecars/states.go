@@ -11,7 +11,7 @@ type State string
 // The states that need no action from the operator.
 const (
 	Present   State = "present"
-	NotNeeded State = "not-needed" // it is a data broker, and other brokers have the sidecars
+	NotNeeded State = "not-needed" // the broker is a data broker, and other brokers have the sidecars
 	Unknown   State = "unknown"
 )
 
@@ -63,11 +63,11 @@ func (f Facts) stateWithNode(broker int32) State {
 	switch keepsPort, isLive := f.keepsPort(broker), slices.Contains(f.Live, broker); {
 	case isLive && keepsPort:
 		return Unmoved
-	case isLive && len(f.unadvertised(broker)) > 0: // the broker serves clients, even if its sidecar is gone
+	case isLive && len(f.unadvertised(broker)) > 0: // a live broker still serves clients, so this outranks Gone
 		return Unadvertised
 	case f.Gone[broker]:
 		return Gone
-	case keepsPort: // the broker is down, and then its sidecar releases the port anyway
+	case keepsPort: // inconclusive: a sidecar also releases the port while its broker is down
 		return Unknown
 	case len(f.unadvertised(broker)) > 0:
 		return Unadvertised

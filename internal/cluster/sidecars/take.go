@@ -11,8 +11,8 @@ import (
 )
 
 // CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers ask kcoord to
-// verify transactions. If they do not, that is an error only if some brokers have no sidecar, or if a broker does not answer. It
-// is always an error if clients can bypass a sidecar that shares its broker's ports.
+// verify transactions. If they do not ask kcoord, it returns an error only if some brokers have no sidecar, or if a broker does
+// not answer. It always returns an error if clients can bypass a sidecar that shares its broker's ports.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {

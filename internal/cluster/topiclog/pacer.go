@@ -26,8 +26,8 @@ var ErrThrottled = errors.New("a quota of the broker throttles kcoord: raise con
 
 // pacer fits the times and sizes of fetches to the broker's quota.
 //
-// Kafka counts a client's bytes over about ten seconds. If a response would exceed the quota, Kafka sends only a throttle
-// time, without topics. A large fetch may exceed the quota each time, so the pacer also asks for less.
+// Kafka counts a client's bytes over about ten seconds. If a response would exceed the quota, Kafka sends only a throttle time,
+// without topics. A large fetch may exceed the quota each time, so the pacer not only waits, but also reduces the fetch size.
 type pacer struct {
 	fetchBytes int32
 	resumeAt   time.Time
@@ -36,8 +36,7 @@ type pacer struct {
 
 func newPacer() *pacer { return &pacer{fetchBytes: maxFetchBytes} }
 
-// fetch sends a Fetch request. It repeats the request while the broker throttles it, and answers with a throttle time instead of
-// records.
+// fetch sends a Fetch request. It repeats the request as long as the broker answers with a throttle time instead of records.
 func (p *pacer) fetch(ctx context.Context, leader kmsg.Requestor, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	for {
 		if pause := time.Until(p.resumeAt); pause > 0 && wait.Sleep(ctx, pause) != nil {

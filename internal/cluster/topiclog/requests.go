@@ -17,8 +17,9 @@ const latest, earliest = -1, -2
 
 var errMissing = errors.New("the broker's response does not contain it")
 
-// read fetches the next batches of each part. If the offset of a part is outside the log, either compaction has emptied
-// the oldest segments, or the log was truncated.
+// read fetches the next batches of each part. An offset outside the log has two possible causes. If it is before the log's start,
+// compaction has emptied the oldest segments, and read fetches from the start. If it is after the end, the log was truncated, and
+// read sets IsTruncated.
 func (t Topic) read(ctx context.Context, leader cluster.RequestorFunc, pacer *pacer, parts []*Part) {
 	t.fetch(ctx, leader, pacer, parts)
 	outside := filter(parts, func(p *Part) bool { return errors.Is(p.Err, kerr.OffsetOutOfRange) })

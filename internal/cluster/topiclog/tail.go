@@ -33,7 +33,7 @@ type Part struct {
 	// earlier ones. The result then contains no batches.
 	IsTruncated bool
 	// IsExhausted means that the leader has sent no batch, although the read position is below End and the response had room for
-	// a batch. That happens because Redpanda hides some batches.
+	// a batch. That can happen with Redpanda, which hides some batches.
 	IsExhausted bool
 	Err         error
 
