@@ -84,6 +84,9 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 	s.isUnchecked = inspect.IsHidden(err)
 	if (inspect.IsAtBroker(err) || s.isUnchecked) && plan.MayImport {
 		err = pl.ImportRefusal
+		if err == nil && !dryRun { // once kcoord owns the group, the watcher ignores the broker's changes that it has not read yet
+			_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
+		}
 		if err == nil && !s.isUnchecked {
 			s.Replaced, err = pl.checkImport(ctx, s.Group, s.Changes)
 		}
