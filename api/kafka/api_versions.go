@@ -89,8 +89,9 @@ func (c *conn) awaitBroker() {
 	}
 }
 
-// checkClient refuses invalid software names (version 3) and clients that expect another broker (version 5, KIP-1242).
-// It returns an error if it cannot tell yet.
+// checkClient returns the error code for an ApiVersions request, or 0. It refuses invalid software names (from version 3), and
+// clients that expect another broker (from version 5, KIP-1242). If the client expects a certain broker and kcoord does not know
+// its cluster yet, checkClient resets the connection and returns an error.
 func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int16, err error) {
 	if k.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
 		return kerr.InvalidRequest.Code, nil
@@ -113,8 +114,8 @@ func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int
 
 var errClusterUnknown = fmt.Errorf("%w: the client expects a certain cluster, and no broker has named its cluster yet", proxy.ErrBroker)
 
-// isBroker reports whether the client has connected to the address of the broker with this id. If kcoord is a sidecar,
-// sidecarNode is the id of its broker. The result is also true if kcoord does not know which broker the port stands for.
+// isBroker reports whether the client's port stands for the broker with this id. It also returns true if the port's broker is
+// unknown. The argument sidecarNode is the id of the sidecar's broker. A gateway ignores it.
 func (c *conn) isBroker(id, sidecarNode int32) bool {
 	node := sidecarNode
 	if c.port.listener.Gateway != nil {
@@ -123,8 +124,8 @@ func (c *conn) isBroker(id, sidecarNode int32) bool {
 	return node < 0 || id == node
 }
 
-// ReachesBroker implements call.Broker. A connection to a gateway's own port may be forwarded to any broker, so the result for
-// such a connection is true only if no other broker is live.
+// ReachesBroker implements call.Broker. It reports whether the connection is known to reach the broker with this id. A gateway's
+// own port may forward to any live broker. So at that port, the result is true only if this broker is the only live one.
 func (c *conn) ReachesBroker(id int32) bool {
 	if c.origin != nil {
 		return c.isBroker(id, c.origin.latest.Load().Broker)
@@ -146,8 +147,8 @@ type announcement struct {
 	isEmbedded     bool
 }
 
-// announcement returns the current announcement. It is built again after a new response of the broker and after a
-// change of the finalized version.
+// announcement returns the ApiVersions response that the connections of the port share. It rebuilds that response if the broker's
+// ApiVersions response or kcoord's finalized version has changed.
 func (c *conn) announcement() *announcement {
 	broker, finalized := c.brokerVersions(), c.srv.finalized()
 	epoch := int64(0)
@@ -207,8 +208,8 @@ func apiVersionsResponse(k *call.Call, resp group.Response, _ error) kmsg.Respon
 	return &out
 }
 
-// apiVersionsWithInstance adds the id of this kcoord process and the broker's features to the response. Only other
-// kcoord processes get them.
+// apiVersionsWithInstance builds the ApiVersions response for a client that is another kcoord process. Unlike the response for
+// ordinary clients, it contains the id of this process and a separate copy of the broker's features.
 func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
 	out := apiVersionsResponse(k, resp, err).(*kmsg.ApiVersionsResponse)
 	upstream.SetInstance(out, c.srv.o.Instance)
@@ -238,7 +239,7 @@ func newAnnouncement(apis []call.API, brokerResponse *kmsg.ApiVersionsResponse) 
 				continue
 			}
 			maxVersion = min(maxVersion, last)
-			if first > l.Current { // if the broker serves l.Current, kcoord can translate the earlier versions to it
+			if first > l.Current { // keep the old versions only if the broker serves l.Current, because kcoord translates them to that version
 				minVersion = max(minVersion, first)
 			}
 		} else if l.Optional {

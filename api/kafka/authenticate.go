@@ -46,8 +46,9 @@ func (c *conn) secure() error {
 // loginRequests is the access.Broker through which a SASL session sends its requests.
 type loginRequests struct{ c *conn }
 
-// Ask implements access.Broker. The session confirms a login with a Metadata request. Ask keeps the cluster id from the response,
-// so that checkBrokerAfterLogin need not send Metadata again. Checking the broker's node id still needs a separate request.
+// Ask implements access.Broker for the SASL session. The session sends a Metadata request to confirm a login. Ask keeps the
+// cluster id from that response, so that checkBrokerAfterLogin need not send Metadata again. checkBrokerAfterLogin still needs a
+// separate request to check the broker's node id.
 func (l loginRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	resp, err := ownRequests{l.c, "kcoord"}.Ask(req)
 	if m, is := resp.(*kmsg.MetadataResponse); is {
@@ -128,7 +129,7 @@ func (c *conn) admitSize(n int) error {
 	return err
 }
 
-// admit returns an error if the SASL session does not allow a request of n bytes. Only its header has been read.
+// admit returns an error if the SASL session does not allow a request of n bytes. The caller has read only the request's header.
 func (c *conn) admit(key int16, n int) error {
 	if c.session == nil {
 		return nil
@@ -139,7 +140,7 @@ func (c *conn) admit(key int16, n int) error {
 	if c.isStranger() {
 		return c.admitLogin(n)
 	}
-	if c.needsCheck && key != kmsg.SASLHandshake.Int16() { // skip the check for SaslHandshake: the session may have expired, so the check could fail
+	if c.needsCheck && key != kmsg.SASLHandshake.Int16() { // a client that sends SaslHandshake may have an expired session, so the check of the broker could fail
 		return c.checkBrokerAfterLogin()
 	}
 	return nil

@@ -84,7 +84,7 @@ func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 // reveals its identity only after the login.
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
-	if c.software.Name != upstream.SoftwareName { // other sidecars skip the queue, so that their markers do not wait behind clients
+	if c.software.Name != upstream.SoftwareName { // other sidecars skip the dial queue, so that their transaction markers do not wait behind clients
 		leave, err := c.port.dials.enter(c.srv.stop, c.done)
 		if err != nil {
 			return nil, g, err
@@ -143,7 +143,8 @@ func (s *Server) dialFor(ctx context.Context, p *port, node int32, client *x509.
 }
 
 // checkBrokerAfterLogin checks the broker's identity before the first request of an authenticated client. It runs even if kcoord
-// handles that request itself, because a login at another cluster proves nothing.
+// handles that request itself: if the broker belonged to the wrong cluster, the client's login there would not prove who the
+// client is.
 func (c *conn) checkBrokerAfterLogin() error {
 	ask := func(req kmsg.Request) (kmsg.Response, error) {
 		if id := c.loginCluster.Load(); id != nil && req.Key() == kmsg.Metadata.Int16() {
@@ -167,7 +168,7 @@ func (c *conn) suspectBroker() {
 }
 
 // brokerDown returns why the broker of the client's port is considered down, or nil. It always returns nil at the ports through
-// which clients reach the coordinator: a gateway's own port, and the port of a sidecar that coordinates.
+// which clients reach the coordinator: a gateway's own port, and the port of a sidecar that is not a follower in a quorum.
 func (c *conn) brokerDown() error {
 	up := c.srv.o.Upstream
 	if n := up.Node(c.port.node); n != nil {
@@ -197,7 +198,7 @@ func (c *conn) checkBrokerIsUp() error {
 	return err
 }
 
-// maxProducePause limits the wait in pauseProducer. With this pause, ten retries of a producer last as long as the default
+// maxProducePause limits the wait in pauseProducer. Ten such pauses, one for each retry, add up to 2 minutes. That is the default
 // delivery.timeout.ms of Java's producer.
 const maxProducePause = 12 * time.Second
 
@@ -211,7 +212,7 @@ func (c *conn) pauseProducer() {
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {
 		return
 	}
-	const step = 2 * time.Second // longer than a refresh, which notices that the broker is down
+	const step = 2 * time.Second // long enough for kcoord's next metadata refresh to notice that the broker is down
 	for range maxProducePause / step {
 		select {
 		case <-c.srv.stop:
@@ -253,7 +254,8 @@ func (c *conn) scheduleKeepAlive() {
 	}
 }
 
-// keepAliveLater schedules the next ping, so that pings are a third of the broker's idle timeout apart.
+// keepAliveLater schedules the next ping to the broker, unless one is already scheduled. The time between two pings is a third of
+// the broker's idle timeout, and at least keepAliveDelay.
 func (c *conn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
 		delay := max(c.srv.limits.Load().BrokerMaxIdle/3-time.Since(c.keptAliveAt), keepAliveDelay)
@@ -261,7 +263,8 @@ func (c *conn) keepAliveLater(clientID string) {
 	}
 }
 
-// keepAlive shows the broker that the connection is in use. It repeats this while a request is parked.
+// keepAlive pings the broker, so that the broker does not close the connection as idle. It schedules another ping if the client
+// is still waiting for a response from kcoord, for example to a JoinGroup.
 func (c *conn) keepAlive(clientID string) {
 	c.pingBroker(clientID)
 	c.keptAliveAt = time.Now()

@@ -71,8 +71,8 @@ func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
 	c.client.Software = clients.Shorten(req.ClientSoftwareName + " " + req.ClientSoftwareVersion)
 }
 
-// oldOutcome returns the decision of the policy for old clients, based on the client id of the latest request. Only the
-// connection's reader goroutine may call it.
+// oldOutcome returns how kcoord treats this client's requests in versions that Kafka 4 removed. The policy for old clients
+// decides that by the client id of the latest request. Only the connection's reader goroutine may call oldOutcome.
 func (c *conn) oldOutcome() clients.Outcome { return c.srv.limits.Load().OldClients.Decide(c.clientID) }
 
 // admitOld counts a request in a version that Kafka 4 removed. It returns errDenied if the policy for old clients denies the

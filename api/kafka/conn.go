@@ -53,20 +53,20 @@ type conn struct {
 	recent   call.Recent
 
 	oldBatches   legacy.Cache // used by the reader
-	controlledID string       // the transactional id of the latest control request (see txn.Machine); used by the reader
+	controlledID string       // the transactional id of the latest control request, such as InitProducerId or EndTxn; used by the reader
 
 	loginCluster atomic.Pointer[string] // the broker's cluster id, if a SASL login has shown it
 
 	software       upstream.Software // from the client's ApiVersions request; used by the reader
 	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
-	expectedNode   int32             // the node id that the client has named in ApiVersions, which may be an alias; used by the reader
+	expectedNode   int32             // the node id in the client's ApiVersions request, possibly a made-up id from aliasID; used by the reader
 	responsesEnded chan error        // gets the result of readResponses
 	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
 	keepAliveTimer atomic.Pointer[time.Timer]
-	keptAliveAt    time.Time // the time of the latest keepAlive, or else of the first dial; used by the goroutine that has set keepAliveIsDue
+	keptAliveAt    time.Time // when keepAlive last ran, or else the time of the first dial; keepAliveIsDue guards it like a lock
 
 	workarounds workarounds.Conn
-	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, to wake a hanging client
+	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, because the client seemed to hang; see wake
 
 	certificate *x509.Certificate   // the client's verified certificate, or nil
 	session     *access.Session     // nil on a listener without SASL
@@ -121,7 +121,7 @@ func newConn(s *Server, nc net.Conn, p *port) *conn {
 func (c *conn) runReader() {
 	err := panics.Try(c.serve)
 	c.guard(func() { c.finish(err) })
-	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // after a wake-up, any error except a panic is only a result of that wake-up
+	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // conn.wake has ended the connection on purpose, so any error except a panic is only a consequence of that
 		err = errWake
 	}
 	c.guard(func() { c.srv.removeConn(c, err) })
@@ -229,7 +229,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 		return c.forward(a, h, n, false, nil)
 	}
 	elements := 0
-	if n > freeElements && h.Version <= a.Max { // a shorter request cannot have more elements than this
+	if n > freeElements && h.Version <= a.Max { // a request of at most freeElements bytes cannot have more than freeElements array elements
 		var ok bool
 		if elements, ok = wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, b[h.Size:]); !ok || (elements > freeElements && c.isStranger()) {
 			return wire.ErrMalformed
@@ -244,7 +244,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 		return err
 	}
 	c.noteBody(k, b[h.Size:])
-	if a.Key == kmsg.OffsetFetch && !c.isRelayed { // a relayed fetch cannot wait here: only the follower sees the client's later requests
+	if a.Key == kmsg.OffsetFetch && !c.isRelayed { // waitingFetch must see the client's later requests, and for a relayed request only the follower sees them
 		return c.handle(k, waitingFetch{k, h.Size, n}.handle, b[h.Size:], n, elements)
 	}
 	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
@@ -270,7 +270,7 @@ func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements in
 	c.handled(k)
 	c.scheduleKeepAlive()
 	switch {
-	case release != nil: // keep the memory reserved until the response was written
+	case release != nil: // wait until the response is written, because returning releases the reserved memory
 		c.flushed()
 	case !a.Pipelined:
 		return c.await(k)
@@ -278,9 +278,9 @@ func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements in
 	return nil
 }
 
-// drain closes the connection once the requests in flight are answered. Parked requests get an error at once, and the client
-// sends them again when it has found the next coordinator. If the handler of a call is still running, conn.handled finishes that
-// call. A Fetch that waits for records gets no response.
+// drain closes the connection once the requests in flight are answered. Parked requests, such as a waiting JoinGroup, get an
+// error at once, and the client sends them again when it has found the next coordinator. drain skips a call whose handler is
+// still running, and leaves it to conn.handled. A Fetch that waits for records gets no response.
 func (c *conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -303,8 +303,8 @@ const (
 	// maxUnsent limits the unsent bytes in a client's socket, to about the default size of a broker's send buffer. Without this
 	// limit, Linux keeps up to 4 MiB for a client that stops reading, and a cgroup counts that memory.
 	maxUnsent = 128 << 10
-	// kernelsLimit is the value that turns off maxUnsent, so that the kernel's own limit applies. It is used for writes that have
-	// a deadline: more responses then fit into the socket, so these writes need not wait for the client.
+	// kernelsLimit replaces maxUnsent for writes that have a deadline. It makes the kernel's own limit apply. More responses then
+	// fit into the socket, so these writes need not wait for the client.
 	kernelsLimit = 0
 )
 
@@ -394,7 +394,8 @@ func (c *conn) isWaiting() bool {
 	return len(c.calls) > 0 && !c.calls[0].ready && !c.calls[0].forwarded && !c.isTranslating() && !c.passing
 }
 
-// activity is a value of the counter conn.activity, with the time when the connection was last known to be in use.
+// activity is what conn.isIdle remembers between its calls: the value of the counter conn.activity, and the time when the
+// connection was last known to be in use.
 type activity struct {
 	count uint64
 	at    time.Time

@@ -9,10 +9,12 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// Admin clients send UpdateFeatures to the controller that Metadata names, which is a random broker. In a cluster with
-// coordinator brokers, most brokers have no sidecar, so the request would bypass kcoord's guard against downgrades. Therefore a
-// sidecar names its own broker as the controller if a Metadata request asks for no topics. With ZooKeeper, the sidecar leaves the
-// controller's id unchanged, because only the real controller creates topics. Such a cluster has no metadata.version.
+// Admin clients send UpdateFeatures to the controller that Metadata names, which is a random broker. If only some brokers have a
+// sidecar, the request could therefore bypass kcoord's guard against downgrades. To prevent that, a sidecar names its own broker
+// as the controller if a Metadata request asks for no topics.
+//
+// With ZooKeeper, the sidecar leaves the controller's id unchanged, because only the real controller creates topics there. The
+// sidecar recognizes a ZooKeeper cluster by its missing metadata.version.
 
 // brokersOnly replaces the Metadata entry of the dispatch table for a request that asks only for the brokers.
 var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}

@@ -34,8 +34,8 @@ type Coordinator interface {
 	// Owners says for each question whether kcoord or the broker owns the group or transactional id. It may wait for the broker,
 	// or for a change of the owner.
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
-	// Cluster returns a client that sends requests with kcoord's account. It returns nil if the broker cannot own any group or
-	// transactional id.
+	// Cluster returns a client that sends requests to the brokers with kcoord's account. It returns nil if the coordinator was
+	// configured without such a client, in which case kcoord owns all groups and transactional ids.
 	Cluster() cluster.Brokers
 	call.Giver
 }
@@ -72,7 +72,8 @@ func (c *conn) Transactions() call.Transactions {
 // Giver implements call.Ownership.
 func (c *conn) Giver() call.Giver { return c.role.Node }
 
-// Owns implements call.Ownership. A follower must ask its leader first.
+// Owns implements call.Ownership. A follower that has a leader returns false, because it cannot know the owner without asking
+// that leader.
 func (c *conn) Owns(name entity.Name) bool {
 	role := c.srv.latestRole()
 	if role.Node == nil {
@@ -102,7 +103,7 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
 	answers := source.Owners(c.Context(), questions)
-	if !c.isRelayed || c.origin != nil { // for a single relayed request, the follower has already done these lookups
+	if !c.isRelayed || c.origin != nil { // if a follower relays one request and not the whole connection, the follower has already done these lookups
 		c.lookUpHidden(source, entity.Group, questions, answers)
 		c.lookUpHidden(source, entity.Txn, questions, answers)
 	}
@@ -115,8 +116,8 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 }
 
 // lookUpHidden finds the owners of the groups or transactional ids that kcoord's account is not allowed to describe. It looks
-// them up on the client's own connection to the broker, and updates their entries in answers. It looks an id up again even if an
-// earlier lookup did not find the id at the broker.
+// them up on the client's own connection to the broker, and updates their entries in answers. It includes the ids that count as
+// kcoord's because an earlier lookup did not find them at the broker.
 func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []call.Question, answers []ownership.Answer) {
 	var hidden []int
 	var ids []string
@@ -143,7 +144,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	var foundAt []int
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
-		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // "not found" is unconfirmed here, so it must not renew the cached owner
+		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // the broker has not found the id, but confirmAbsent has not checked that answer, so do not renew the cached owner
 		case f.Err == nil, f.IsDenied() && c.ignoresACLs():
 			q.Recheck, q.Found = false, ownership.Kcoord
 			if f.Has {
@@ -163,8 +164,9 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 }
 
 // confirmAbsent double-checks the groups or transactional ids that the client's broker reports as missing, and returns the
-// results. That broker may no longer be the coordinator, and would then not know recently created ids. So kcoord first has other
-// brokers confirm the coordinator, and then asks the client's broker again.
+// results. The report may be wrong: a broker that is no longer the coordinator does not know recently created ids. So
+// confirmAbsent first checks that the other brokers agree on who the coordinator is. Then it looks the ids up again at the
+// client's broker.
 func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[string]cluster.Finding) {
 	if len(ids) == 0 {
 		return nil
@@ -182,8 +184,8 @@ func (c *conn) confirmAbsent(kind entity.Kind, ids []string) (findings map[strin
 	return findings
 }
 
-// confirmCoordinator asks the client's broker for the coordinator of a group or transactional id. It returns an error unless the
-// other brokers confirm that answer, because the named coordinator may have been deposed.
+// confirmCoordinator asks the client's broker for the coordinator of a group or transactional id. That answer may be out of date,
+// so confirmCoordinator returns an error unless the other brokers confirm it.
 func (c *conn) confirmCoordinator(name entity.Name) error {
 	req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(name.Kind), CoordinatorKey: name.ID, CoordinatorKeys: []string{name.ID}}
 	found, err := req.RequestWith(c.Context(), cluster.RequestorFunc(c.askNewest))
@@ -210,9 +212,9 @@ func (c *conn) confirmCoordinator(name entity.Name) error {
 	return witnesses.Confirm(ctx, name.Kind, found.NodeID)
 }
 
-// openWitnesses returns a client that sends requests to the brokers with kcoord's account. A follower uses it to have the brokers
-// confirm a coordinator, because a follower has no coordinator.Node whose client it could use. The firstbatch.Guard of every node
-// uses it too. Shutdown closes the client.
+// openWitnesses returns a client that sends requests to the brokers with kcoord's account. A follower uses this client to ask the
+// brokers who the coordinator is, because only the leader has a coordinator.Node with such a client. On every node,
+// firstbatch.Guard uses it too. Server.Shutdown closes it.
 func (s *Server) openWitnesses() (*cluster.Client, error) {
 	client, err := kgo.NewClient(append(s.o.Upstream.ClientOptions(), kgo.DisableClientMetrics())...)
 	if err != nil {
@@ -238,9 +240,9 @@ func (s ordinarySender) Send(ctx context.Context, node int32, req kmsg.Request) 
 	return resp, err
 }
 
-// handlerWithoutOwner decides whether kcoord or the broker handles the current request when the owner of its group or
-// transactional id is unknown, even after a lookup on the client's connection. It picks kcoord or the broker only if the request
-// cannot create the group or transactional id there. If neither is safe, it returns Nobody.
+// handlerWithoutOwner decides who handles the current request if a lookup on the client's connection has not revealed the owner
+// of the group or transactional id. It picks kcoord or the broker, but only if the request cannot create the id at the side that
+// it picks. If neither side is safe, it returns Nobody.
 func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownership.Owner {
 	key := kmsg.Produce // Produce is checked outside a handler, so c.handling is nil for it
 	if c.handling != nil {
@@ -249,7 +251,7 @@ func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownershi
 	switch {
 	case key == kmsg.FindCoordinator: // the broker's answer sends the client to the coordinator, which knows the id if it exists
 		return ownership.Broker
-	case kind == entity.Txn && key != kmsg.InitProducerID: // kcoord does not have the id, so only a broker can have initialized the producer
+	case kind == entity.Txn && key != kmsg.InitProducerID: // only InitProducerId creates the id, and kcoord does not have it, so only a broker can know this producer
 		return ownership.Broker
 	case f.IsDenied(): // the client lacks the right, so kcoord's own checks will refuse it
 		return ownership.Kcoord
@@ -315,7 +317,7 @@ func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool,
 	switch {
 	case c.nodeKey == "" || c.isStranger() || saslAPIs[a.Key] != nil:
 		return false, nil
-	case a.Key == kmsg.ApiVersions: // allow an unknown key: a node connects before it leads, and before others know its key
+	case a.Key == kmsg.ApiVersions: // accept even an unknown key: a node connects before it becomes the leader, when the other nodes may not know its key yet
 		return true, nil
 	case c.srv.o.Quorum != nil && c.srv.o.Quorum.HasKey(c.nodeKey):
 		return true, nil

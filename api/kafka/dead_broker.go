@@ -57,9 +57,9 @@ func (s *Server) followBroker(p *port, socket *heldsocket.Refusable) {
 	}
 }
 
-// mayRefuse reports whether a port may refuse connections while its broker is dead. A gateway's own port stays open, because
-// clients also reach the coordinator there. For the same reason, the port of a sidecar without a quorum stays open. But a sidecar
-// that shares its port with its broker must free that port, because the broker may need it at its next start.
+// mayRefuse reports whether a port may refuse connections while its broker is dead. Two kinds of ports stay open, because clients
+// still need them to reach the coordinator: a gateway's own port, and the port of a sidecar without a quorum. The exception is a
+// sidecar that shares its port with its broker. It must free the port, because the broker may need the port at its next start.
 func (s *Server) mayRefuse(p *port) bool {
 	if p.listener.Gateway != nil {
 		return p.node >= 0
@@ -91,9 +91,10 @@ func isDialError(err error) bool {
 	return ok && op.Op == "dial"
 }
 
-// isDead reports whether the error of a broker's check means that its port must refuse connections. The port stays open if the
-// broker is only slow or refuses only kcoord's account, because clients may still succeed. It also stays open if another broker
-// has taken the address, because clients must connect to learn that.
+// isDead reports whether kcoord's port for a broker must refuse connections. The argument down is the error of the broker's
+// health check. The port stays open if the broker is only slow or refuses only kcoord's account, because clients may still
+// succeed. It also stays open if another broker now has the broker's address, because clients must connect to learn of that
+// change.
 func isDead(down error) bool {
 	_, isLogin := errors.AsType[*upstream.LoginError](down)
 	op, ok := errors.AsType[*net.OpError](down)

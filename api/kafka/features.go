@@ -20,12 +20,13 @@ type Versions interface {
 	Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error)
 }
 
-// meansCluster reports whether clients see and change the cluster's features. Otherwise they see kcoord's own.
+// meansCluster reports whether ApiVersions and UpdateFeatures concern the features of the Kafka cluster. If it returns false,
+// they concern kcoord's own features.
 func (s *Server) meansCluster() bool { return s.o.Features != nil && s.o.Features.MeansCluster() }
 
-// addClusterFeatures adds the broker's features to the response. It announces transaction.version 2 only if kcoord serves that
-// level, because clients choose their protocol by this feature. Levels 0 and 1 have the same protocol. The announced features
-// epoch is the sum of kcoord's epoch and the broker's, as in addFeatures.
+// addClusterFeatures adds the broker's features to the response. Clients choose their transaction protocol by
+// transaction.version, so the response has level 2 only if kcoord serves that level. Level 1 is never lowered, because levels 0
+// and 1 have the same protocol. The announced features epoch is the sum of kcoord's epoch and the broker's, as in addFeatures.
 func (a *announcement) addClusterFeatures(ownTransactionVersion int16) {
 	broker := a.brokerResponse
 	if broker == nil || broker.FinalizedFeaturesEpoch < 0 {
@@ -133,12 +134,12 @@ func (s *Server) transactionVersion(f *upgrade.Finalized) int16 {
 	return min(f.Levels[metadataversion.TransactionVersion], s.o.TransactionVersion)
 }
 
-// announcedTransactionVersion returns the transaction.version that clients see. It is at most 1 if the broker is at level 0, or
-// is older than Kafka 4.
+// announcedTransactionVersion returns the transaction.version that clients see. It is at most 1 if the broker's own
+// transaction.version is 0, or if the broker is older than Kafka 4.
 //
-// The reason is that clients also use this level for the transactional ids that the broker owns. A broker at level 1 still serves
-// transaction version 2. But at a broker with level 0, a transaction of version 2 blocks its transactional id. Running producers
-// can still use version 2 with the ids that kcoord owns.
+// Clients also use the announced level for the transactional ids that the broker owns. At a broker with level 0, a transaction of
+// version 2 would block its transactional id. A broker with level 1 needs no such limit, because it serves version 2 too.
+// Producers that already use version 2 can continue to use it for the ids that kcoord owns.
 func (s *Server) announcedTransactionVersion(f *upgrade.Finalized, broker *kmsg.ApiVersionsResponse) int16 {
 	own := s.transactionVersion(f)
 	if broker == nil || s.o.Embedded {

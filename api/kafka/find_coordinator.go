@@ -25,11 +25,13 @@ const (
 	shareCoordinator       = 2
 )
 
-// findCoordinator handles FindCoordinator requests. The broker locates the groups and transactional ids that it owns. It also
-// locates the state of share groups, unless it is embedded. For unknown types the response is INVALID_REQUEST.
+// findCoordinator handles FindCoordinator requests. It asks the broker about the groups and transactional ids that the broker
+// owns. It also asks the broker about share coordinators, unless the broker is embedded. For unknown coordinator types the
+// response is INVALID_REQUEST.
 //
-// For the groups and transactional ids that kcoord owns, the response names the node id of the broker that the client knows at
-// this address. While that id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and clients ask again.
+// For the groups and transactional ids that kcoord owns, the response names one of kcoord's ports, with the node id of the broker
+// that clients know at that address. While the node id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and
+// clients ask again.
 func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version = k.Version
@@ -43,13 +45,14 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 		req.CoordinatorKeys = []string{req.CoordinatorKey}
 	}
 	if q := c.srv.o.Quorum; q != nil && !c.isRelayed {
-		// Clients back off after COORDINATOR_NOT_AVAILABLE, and some give up their partitions. So wait for an election.
+		// If the quorum has no leader, wait for the election. The alternative is COORDINATOR_NOT_AVAILABLE, after which clients
+		// back off, and some give up their partitions.
 		q.AwaitLeader(c.Context())
 	}
 	var passed map[string]call.Part
 	var own []string
 	isProbe := c.clientID == upstream.ProbeID && slices.Equal(req.CoordinatorKeys, []string{upstream.ProbeID})
-	if !isProbe { // kcoord's test of its own port skips the broker, where a lookup needs a right and could create an internal topic
+	if !isProbe { // when kcoord tests its own port, do not ask the broker: that lookup needs a right, and could create an internal topic
 		passed = c.passKeys(k, req)
 		own = slices.DeleteFunc(slices.Clone(req.CoordinatorKeys), func(key string) bool { return passed[key] != call.Part{} })
 	}
@@ -249,9 +252,9 @@ func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locat
 	}
 }
 
-// belongsElsewhere reports whether the client should send the current request to another coordinator broker: the broker that
-// leads the partition of the group or transactional id. kcoord could serve the request here too. But a broker that has given up
-// its partitions may be about to stop, so clients must leave it.
+// belongsElsewhere reports whether the client should send the current request to the sidecar of another broker, because that
+// broker leads the internal partition for the group or transactional id. This sidecar could serve the request too. But its broker
+// may have given up its partitions because it is about to stop, so clients must move away from it.
 func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if c.srv.o.Quorum == nil || c.handling == nil || !c.srv.hasDataBrokers() {
 		return false
@@ -261,7 +264,7 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
-	if c.origin == nil && isRead(a.Key) { // the quorum leader's broker lists all groups and ids, so tools also send their read requests there
+	if c.origin == nil && isRead(a.Key) { // the quorum's leader serves reads for any id: it lists all ids as its broker's, so tools ask it about all of them
 		return false
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
@@ -283,8 +286,9 @@ func (c *conn) ownAddress(id int32) (nodeAddress, bool) {
 	return nodeAddress{id, host, int32(n)}, err == nil && err2 == nil
 }
 
-// gatewayAddress returns the address of the gateway's port for a broker. That port refuses clients while the broker is dead. So a
-// client at the gateway's own port gets the address of that own port instead if the broker is down.
+// gatewayAddress returns the address of the gateway's port for a broker. That port refuses clients while the broker is dead. So
+// if the broker is down and the client is connected to the gateway's own port, the result is the address of the gateway's own
+// port.
 func (c *conn) gatewayAddress(id int32, isUp bool) nodeAddress {
 	if at, ok := c.ownAddress(id); ok && !isUp && c.port.node < 0 {
 		return at
@@ -305,10 +309,11 @@ func (c *conn) coordinatorNodes() (ids []int32, areUp bool) {
 	return all, false
 }
 
-// coordinatorNode returns the coordinator of a key among some brokers. The result must not depend on the port that was
-// asked, because a producer that alternates between connections can be fenced.
-// With rendezvous hashing, a broker that leaves or returns moves only its own keys. All ports serve all keys, so
-// connected clients need not follow such a move.
+// coordinatorNode picks the coordinator of a key from the given broker ids. All ports must give the same result. Otherwise a
+// producer could alternate between two coordinators, and be fenced.
+//
+// It uses rendezvous hashing: if a broker leaves or returns, only that broker's keys get another coordinator. Connected clients
+// need not switch to the new coordinator, because all ports serve all keys.
 func coordinatorNode(ids []int32, key string) int32 {
 	h := fnv.New64a()
 	h.Write([]byte(key))

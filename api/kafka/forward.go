@@ -166,8 +166,9 @@ func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
-// beginPassing marks the connection as passing a request through to the broker. It returns false during a shutdown if the broker
-// may park the request, because the shutdown would have to wait for it.
+// beginPassing records that the running handler is about to forward its request and wait for the broker. During a shutdown, it
+// returns false for requests that the broker may hold for a long time, such as JoinGroup. The shutdown would otherwise have to
+// wait for them.
 func (c *conn) beginPassing() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -203,8 +204,8 @@ func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	}
 	limit := time.AfterFunc(askTimeout, func() { c.close(errBrokerSlow) })
 	defer limit.Stop()
-	// Use a random correlation id, which the client cannot guess. Otherwise kcoord could mistake the response to one of the
-	// client's own requests for the result of a check of its rights.
+	// Use a random correlation id, which the client cannot guess. kcoord checks the client's rights with these requests. If the
+	// client could send a request with the same id, kcoord could take the response to that request for the result of the check.
 	h := wire.Header{ClientID: []byte(o.clientID), CorrelationID: rand.Int32()}
 	return c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
 }
@@ -227,7 +228,7 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 	if k == nil {
 		return false
 	}
-	k.takeWriteEnded()(false) // report the end of a Produce before the client can end the transaction
+	k.takeWriteEnded()(false) // report that the broker has answered a Produce before the client gets the response and can end its transaction
 	if k.API.Topics {
 		c.readChangedTopics(k)
 	}
@@ -235,15 +236,15 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 		c.srv.groupSettingsChanged(k.alteredGroups)
 	}
 	if c.markArrived(k) {
-		defer panics.Exit() // the connection cannot end unless runWriter returns
+		defer panics.Exit() // exit the process if runWriter panics, because the connection could then never end
 		c.runWriter()
 	}
 	return true
 }
 
-// markArrived marks the broker's response to k as ready, and reports whether the caller must run the writer itself. The caller is
-// the goroutine that reads from the broker, and has to wait for this response anyway. Waking another goroutine would cost more
-// than writing a short response.
+// markArrived marks the broker's response to k as ready. It reports whether the caller, the goroutine that reads from the broker,
+// must run the writer itself. That goroutine has to wait until the response is written anyway, and writing a short response costs
+// less than waking another goroutine.
 func (c *conn) markArrived(k *slot) (writeNow bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -272,12 +273,13 @@ func (c *conn) markAnswered(size, correlationID int32) *slot {
 	return nil
 }
 
-// BrokerLost implements proxy.Responses. It ends the client's connection, as if the client had connected to the broker
-// directly. Earlier requests for kcoord still get their responses, unless they are parked. See outlivesBroker for the exception.
+// BrokerLost implements proxy.Responses. It ends the client's connection, as if the client had connected to the broker directly.
+// Earlier requests that kcoord handles still get their responses, unless they are parked, like a waiting JoinGroup. In one case
+// the client stays connected: see outlivesBroker.
 func (c *conn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
-		// Check whether the broker has restarted. Skip that if the client was not logged in, because a failed login also closes
-		// the connection. Also skip it if kcoord has closed the connection itself.
+		// The broker may have stopped, so check it now. Skip the check if the client had not logged in, because the broker also
+		// closes a connection after a failed login. Also skip it if kcoord has closed the connection itself.
 		if !c.isStranger() && !errors.Is(err, net.ErrClosed) {
 			c.suspectBroker()
 		}
@@ -294,7 +296,7 @@ func (c *conn) BrokerLost(err error) {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
 	c.changed.Broadcast()
 	c.mu.Unlock()
-	c.loseWrites() // do not leave this to conn.finish, which waits for the client to read its responses
+	c.loseWrites() // report the unanswered Produce requests now, because conn.finish first waits for the client to read its responses
 }
 
 // outlivesBroker reports whether the client's connection stays open when its idle connection to the broker ends. That is possible

@@ -9,8 +9,9 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// maxSearchedBytes is the size of the largest request that kcoord searches for the settings of a group or of a quorum's voter. If
-// a larger request changes a group's settings, kcoord notices the change at the next periodic refresh.
+// maxSearchedBytes is the size of the largest request that kcoord decodes to find out whether it concerns the settings of a group
+// or of a voter in the quorum. If a larger request changes a group's settings, kcoord notices the change at the next periodic
+// refresh.
 const maxSearchedBytes = 256 << 10
 
 // alteredGroups returns the groups whose settings a request of n bytes changes. It does not consume the request, and

@@ -85,7 +85,7 @@ func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 		return err
 	}
 	body, isValid := b[h.Size:], true
-	elements := len(body) // an upper bound: package wire cannot count the elements of most forwarded requests
+	elements := len(body) // an upper bound for the number of array elements, which package wire cannot count in most forwarded requests
 	if a.Handle != nil || a.Key == kmsg.Produce {
 		elements, isValid = wire.Validate(h.Key, h.Version, h.Version >= a.Flexible, body)
 	}
@@ -152,7 +152,7 @@ func (l *hostLimits) checkSession(req kmsg.Request, body []byte) error {
 		if l.hasShareSession = l.hasShareSession || r.ShareSessionEpoch == 0; !l.hasShareSession && r.ShareSessionEpoch > 0 {
 			return errOldSession
 		}
-	case *kmsg.FetchRequest: // a fetch session outlives the connection, so do not let the client open one
+	case *kmsg.FetchRequest: // do not let the client open a fetch session, because the broker keeps it after the connection has closed
 		if r.Version < 7 || hostacl.IsFromReplica(r) {
 			return nil
 		}

@@ -18,9 +18,11 @@ type probe struct {
 	// proofs are the codes that Kafka returns only after it has authorized the request. Other codes prove nothing: the
 	// authorizer may have failed, or the client may be in the middle of a SASL exchange.
 	proofs []int16
-	// refusesEmpty is true if Kafka authorizes an empty name first, and then answers INVALID_REQUEST.
+	// refusesEmpty is true if Kafka answers INVALID_REQUEST for an empty name, but only after it has checked the right. For an
+	// empty name, that code therefore proves that the client has the right.
 	refusesEmpty bool
-	// isOptional is true for rights that Kafka 3 does not have. Such a right is denied unless the response proves it: see proves.
+	// isOptional is true for rights that Kafka 3 does not have. Any response that does not prove such a right counts as a denial,
+	// and not as undecided: see the method proves.
 	isOptional bool
 }
 
@@ -65,12 +67,12 @@ var (
 	describeProducers = probe{ask: askDescribeProducers, denial: topicDenial, proofs: partitionProofs}
 	consumerFetch     = probe{ask: fetchAs(-1), denial: topicDenial, proofs: partitionProofs}
 
-	// alterOperation is the fallback for updateFeatures: with ZooKeeper, only the controller accepts UpdateFeatures. It is not
-	// tried first, because it needs DESCRIBE as well as ALTER.
+	// alterOperation is the fallback for the probe updateFeatures, which can fail with ZooKeeper, where only the controller
+	// accepts UpdateFeatures. alterOperation is not tried first, because it needs DESCRIBE as well as ALTER.
 	alterOperation = probe{ask: askClusterFor(kmsg.ACLOperationAlter), denial: clusterDenial, proofs: successProofs}
 
-	// deleteOperation tests many groups with one request, because a DeleteGroups may name hundreds. The probe offsetDelete needs
-	// a request for each group.
+	// deleteOperation tests the DELETE right on many groups with one request. That matters because a DeleteGroups request may
+	// name hundreds of groups, and the probe offsetDelete needs a request for each group.
 	deleteOperation = probe{ask: grantsByOperations(kmsg.ACLOperationDelete), denial: groupDenial, proofs: successProofs}
 
 	// replicaFetch tests CLUSTER_ACTION: a replica's Fetch needs that right, and no right on the topic. WriteTxnMarkers cannot
@@ -195,7 +197,7 @@ func askDescribeProducers(b Broker, topics []string, got codes) error {
 	return nil
 }
 
-// fetchAs returns a function that fetches as this replica. Consumers use -1.
+// fetchAs returns a function that sends a Fetch with the given replica id. The id -1 stands for a consumer.
 func fetchAs(replica int32) func(Broker, []string, codes) error {
 	return func(b Broker, topics []string, got codes) error {
 		req := &kmsg.FetchRequest{Version: 6, ReplicaID: replica} // the last version without sessions

@@ -154,15 +154,15 @@ func decideBatch(b Broker, r Right, names []string, allowed map[string]bool) err
 // Principal asks the broker for the client's principal, such as "User:alice". It returns "" if the broker does not name
 // it. The broker must serve CreateDelegationToken, but tokens need not be enabled.
 func Principal(b Broker) (string, error) {
-	// The broker refuses a renewer of this type, so it creates no token. But its response names the owner that the token would
-	// have had, which is the client's principal.
+	// The renewer has an invalid principal type, so the broker refuses the request and creates no token. But the response still
+	// names the owner that the token would have had, which is the client's principal.
 	renewers := []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: nobody, PrincipalName: nobody}}
 	resp, err := send[*kmsg.CreateDelegationTokenResponse](b, &kmsg.CreateDelegationTokenRequest{Version: 1, Renewers: renewers, MaxLifetimeMillis: 1})
 	if err != nil {
 		return "", fmt.Errorf("asking for the principal: %w", err)
 	}
 	if resp.ErrorCode != kerr.InvalidPrincipalType.Code && resp.ErrorCode != kerr.DelegationTokenRequestNotAllowed.Code {
-		return "", nil // responses with other errors name User:ANONYMOUS
+		return "", nil // with any other error code, the response names User:ANONYMOUS and not the client
 	}
 	return resp.PrincipalType + ":" + resp.PrincipalName, nil
 }

@@ -39,7 +39,7 @@ type Session struct {
 	mechanism       string
 	isRaw           bool // after SaslHandshake 0, tokens have no request header
 
-	mu           sync.Mutex // held during requests to the broker, because the timer also sends one
+	mu           sync.Mutex // held during requests to the broker, because the callback of deadline may send a request from another goroutine
 	deadline     *time.Timer
 	hasHandshake bool
 	tokens       int // how many tokens the broker has answered since the latest handshake
@@ -118,8 +118,8 @@ func (s *Session) confirm() error {
 	if err != nil {
 		return err
 	}
-	// This version of Metadata has no top-level error code. So the broker sends an empty response if the client has not
-	// authenticated.
+	// The broker refuses an unauthenticated client with an empty response, because this version of Metadata has no top-level
+	// error code.
 	if m := resp.(*kmsg.MetadataResponse); m.ClusterID == nil && len(m.Brokers) == 0 {
 		return errUnfinished
 	}
@@ -191,8 +191,8 @@ func (s *Session) authenticate(token []byte) (kmsg.Response, error) {
 	if r.SessionLifetimeMillis <= 0 {
 		return resp, nil
 	}
-	// Only the last response of a SASL exchange has a session lifetime. Confirm the authentication now, because the session may
-	// expire before the client's next request.
+	// The response has a session lifetime, so it is the last one of the SASL exchange. Confirm the authentication with the broker
+	// now. If kcoord waited for the client's next request, the session might have expired by then.
 	s.expires = time.Now().Add(time.Duration(min(r.SessionLifetimeMillis, maxLifetime.Milliseconds())) * time.Millisecond)
 	return resp, s.confirm()
 }
@@ -209,8 +209,8 @@ func (s *Session) IsToken(start []byte) bool {
 	return s.tokens == 0 || len(start) == 0 || start[0] != 0
 }
 
-// Token answers a raw token, and returns the bytes to send to the client. A raw exchange cannot report an error: the
-// caller just closes the connection.
+// Token answers a raw token, which is a SASL token without a request header. It returns the bytes to send to the client. Raw
+// tokens have no error code, so after an error the caller just closes the connection.
 func (s *Session) Token(token []byte) ([]byte, error) {
 	resp, err := s.Handle(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: token})
 	if err != nil {

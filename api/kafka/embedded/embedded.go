@@ -34,8 +34,8 @@ type Options struct {
 	AutoCreateTopics bool // like Kafka's auto.create.topics.enable
 	Partitions       int  // like Kafka's num.partitions; default: 1
 
-	// The default, lowest and highest values of the per-group settings. If the defaults are not set, kfake handles these
-	// settings.
+	// The default, lowest and highest values of the per-group settings. If GroupDefaults is zero, kfake handles the per-group
+	// settings itself.
 	GroupDefaults, GroupMin, GroupMax group.ConsumerSettings
 
 	Log zerolog.Logger

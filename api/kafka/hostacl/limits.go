@@ -27,7 +27,7 @@ type Client struct {
 type Limits struct {
 	set        *Set
 	addr, via  netip.Addr
-	principals []string       // the client's principal; if isUnnamed, the candidates from the ACLs
+	principals []string       // the client's principal; if isUnnamed, each principal in the ACLs that has a right at kcoord's address but not at the client's
 	causes     map[right]*ACL // for each right that the client lacks on some resource, a responsible ACL
 
 	isUnnamed       bool // the broker does not name the client's principal
@@ -97,8 +97,9 @@ func (l *Limits) addCauses(principal string) {
 	}
 }
 
-// probes lists the rights with which kcoord tests for a super user. An ordinary user would pass the test if the right was granted
-// after kcoord read the ACLs. That is least likely for the right on the cluster, so this right comes first.
+// probes lists the rights that kcoord may test to recognize a super user, who has a right even if the ACLs refuse it. An ordinary
+// user would pass the test too if the right was granted after kcoord read the ACLs. Such a new grant is least likely for
+// CLUSTER_ACTION, so that right comes first.
 var probes = []struct {
 	right
 	probe access.Right
@@ -225,13 +226,13 @@ func (s *Set) samples(principal string, resource kmsg.ACLResourceType) []string 
 	return names
 }
 
-// decide is like Set.decide, but also considers whether the broker allows everyone on resources without ACLs, and whether the
-// client may be a broker.
+// decide is like Set.decide, with two additions. It allows everything on a resource without ACLs if the broker does. And if the
+// client's principal is unknown, it leaves CLUSTER_ACTION to the broker, because the client may itself be a broker.
 func (l *Limits) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
 	switch {
 	case l.isOpenByDefault && !l.set.hasACLs(r.resource, name):
 		return true, nil
-	case l.isUnnamed && r == right{cluster, clusterAction}: // the client may be a broker, and another user's ACL must not stop replication
+	case l.isUnnamed && r == right{cluster, clusterAction}: // the client may be a broker, and principal is only a guess: an ACL for another user must not stop replication
 		isAllowed, _ = l.set.decide(principal, l.via, r, name)
 		return isAllowed, nil
 	}

@@ -35,8 +35,8 @@ var needs = map[kmsg.Key][]need{
 	kmsg.ApiVersions: nil, kmsg.SASLHandshake: nil, kmsg.SASLAuthenticate: nil, kmsg.DescribeCluster: nil,
 	kmsg.GetTelemetrySubscriptions: nil, kmsg.PushTelemetry: nil, kmsg.RenewDelegationToken: nil, kmsg.ExpireDelegationToken: nil,
 
-	// The handlers of these two APIs check the ACLs themselves, and answer with Kafka's errors. The handler of Metadata does so
-	// only in the versions that it can read.
+	// The handlers of FindCoordinator and Metadata check the ACLs themselves, and answer with Kafka's errors. Metadata still has
+	// needs here, for the request versions that its handler cannot decode.
 	kmsg.FindCoordinator: nil,
 	kmsg.Metadata:        {on(topic, describe), on(topic, create).or(create)},
 

@@ -95,7 +95,7 @@ func namesIn(req kmsg.Request) *resources {
 		found.walk(reflect.ValueOf(req), "")
 		return found
 	case *kmsg.OffsetFetchRequest:
-		if r.Version >= 8 { // the field Group is not in use, and "" is a valid name
+		if r.Version >= 8 { // skip the unused field Group, whose empty value would count as a valid group name
 			found.walk(reflect.ValueOf(r.Groups), "")
 			return found
 		}
@@ -111,7 +111,7 @@ func namesIn(req kmsg.Request) *resources {
 
 func (r *resources) add(resource kmsg.ACLResourceType, names ...string) {
 	for _, name := range names {
-		if name != "" || resource != topic { // versions with ids leave the topic's name empty
+		if name != "" || resource != topic { // request versions that identify a topic by its id leave the name empty
 			r.names[resource] = append(r.names[resource], wire.RepairString(name))
 		}
 	}

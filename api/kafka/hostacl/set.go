@@ -29,7 +29,8 @@ type Set struct {
 	unknown       error // why the ACLs could not be read, or nil
 }
 
-// Unknown returns the Set to use if kcoord could not read the ACLs. It means that some ACL may name a host.
+// Unknown returns the Set to use if kcoord could not read the ACLs. The Set does not count as empty, because one of the unread
+// ACLs may name a host.
 func Unknown(reason error) *Set { return &Set{unknown: reason} }
 
 type indexKey struct {
@@ -129,8 +130,8 @@ func (s *Set) WithHosts() (found []*ACL) {
 	return found
 }
 
-// IsLostAt checks an ACL that grants rights at one host. It reports whether the ACL's principal would lack some of these rights
-// if it connected from addr instead.
+// IsLostAt reports whether a principal would lose rights if it connected from addr. The argument grant is an ACL that gives the
+// principal these rights at one host.
 func (s *Set) IsLostAt(grant *ACL, addr netip.Addr) bool {
 	return slices.ContainsFunc(grant.rights(), func(r right) bool {
 		isAllowed, _ := s.decide(grant.Principal, addr, r, grant.sample())
@@ -179,8 +180,8 @@ func (s *Set) matching(principal string, r right, name string) iter.Seq[*ACL] {
 }
 
 // decide reports whether the ACLs give a right to a client at an address: at least one ACL must grant it, and none may deny it.
-// The broker sees kcoord's address instead, so it may allow a request that decide refuses. In that case, cause is the ACL whose
-// host makes the difference. If cause is nil, kcoord can leave the decision to the broker.
+// The broker sees kcoord's address and not the client's, so it may allow a request that decide refuses. For such a refusal, the
+// result cause is the ACL whose host makes the difference. If cause is nil, kcoord can leave the decision to the broker.
 func (s *Set) decide(principal string, addr netip.Addr, r right, name string) (isAllowed bool, cause *ACL) {
 	var denial, grantElsewhere *ACL
 	for a := range s.matching(principal, r, name) {

@@ -10,7 +10,8 @@
 // As in Kafka, an empty classic group can become a streams group. kcoord first gives that group and its offsets back to the
 // broker. For any other group that kcoord owns, it answers GROUP_ID_NOT_FOUND.
 //
-// A streams group that reaches the broker in one of these ways keeps the member check: see package ownership.
+// If a streams group reaches the broker in one of these ways, kcoord still checks that its transactional commits name a
+// member: see package ownership.
 //
 // A refused join must not change the group's owner. So the broker first gets a trial request, which it checks like the join
 // but which cannot create the group. If the broker accepts the trial and still refuses the join, the claim ends, and kcoord
@@ -26,7 +27,8 @@
 //
 //   - The first heartbeat of a new streams or share group may get NOT_COORDINATOR, so the client looks again.
 //   - A name stays with the broker for 15 s after a streams or share group has used it, even for a classic group.
-//   - An empty streams group that becomes classic again stays at the broker until it is taken.
-//   - A long ShareFetch response through a gateway may lack a new leader's address, because it keeps its length.
+//   - An empty streams group that becomes classic again stays at the broker until kcoord takes it over.
+//   - A long ShareFetch response through a gateway may lack a new leader's address, because the gateway cannot change
+//     the length of such a response.
 //   - New members get UNSUPPORTED_VERSION while a node of the quorum runs a release without these groups.
 package brokergroups

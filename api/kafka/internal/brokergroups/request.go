@@ -92,9 +92,9 @@ func (r request) passOrUndo(claims bool, undo func()) bool {
 
 func (r request) forward() (kmsg.Response, error) { return r.k.ForwardAsIs(r.req) }
 
-// forwardWhenReady forwards the request, and retries while the broker's coordinator starts. The broker creates __consumer_offsets
-// only when it gets a FindCoordinator request. The broker may not have seen such a request yet, because kcoord answers
-// FindCoordinator for new groups.
+// forwardWhenReady forwards the request, and retries while the broker's coordinator starts. That coordinator may not run yet: the
+// broker creates __consumer_offsets only when it gets a FindCoordinator request, and kcoord answers FindCoordinator for new
+// groups itself.
 func (r request) forwardWhenReady() (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(r.k.Conn.Context(), maxWait)
 	defer cancel()
@@ -120,8 +120,9 @@ func (r request) mayBecomeCoordinator() bool {
 	return found.ErrorCode == kerr.CoordinatorNotAvailable.Code || found.ErrorCode == 0 && r.k.Conn.ReachesBroker(found.NodeID)
 }
 
-// askAboutOwnName handles a request that cannot create a group, and whose group id is new or belongs to kcoord. It forwards the
-// request. If the broker is not a ready coordinator for the id, the client gets "group not found".
+// askAboutOwnName forwards a request about a group id that is new or belongs to kcoord. The request must be one that cannot
+// create a group. If the broker answers that it is not the id's coordinator, or is not ready, the client gets "group not found".
+// On a follower, the client gets NOT_COORDINATOR in that case.
 func (r request) askAboutOwnName() {
 	resp, err := r.forward()
 	switch {
@@ -178,7 +179,7 @@ func (r request) takeBack(node call.Giver) {
 	if err := node.Move(ctx, []string{strings.Clone(r.group)}, take, report); err != nil {
 		r.k.Server.Log.Warn().Err(err).Str("group", r.group).Msg("the broker has refused a member of a group that was given back for it: run kcoord groups take")
 	}
-	r.k.Recheck(call.OfGroup(r.group, "").Name) // if the group was deleted, Move takes nothing, so end the broker's claim
+	r.k.Recheck(call.OfGroup(r.group, "").Name) // the join has made the broker the id's owner; if the group was deleted, Move does not undo that, but Recheck does
 }
 
 // mayReplace reports whether the request may create its group, although kcoord owns the group id. As in Kafka, a streams group

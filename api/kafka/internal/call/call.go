@@ -39,7 +39,7 @@ type Call struct {
 	parts   []Part
 	missing atomic.Int64 // number of parts that the coordinator has not sent
 
-	// Frequent requests are decoded into this memory.
+	// Handlers decode frequent requests into the following fields, so that they can reuse the memory.
 	Heartbeat kmsg.HeartbeatRequest
 	Consumer  ConsumerHeartbeat
 	Offsets   interface{ Clear() } // nil until package offsets needs it

@@ -27,8 +27,9 @@ func OfGroup(id, member string) Question {
 // OfTxn returns a Question about a transactional id.
 func OfTxn(id string) Question { return Question{Name: entity.Name{Kind: entity.Txn, ID: id}} }
 
-// Announce is like OfGroup, for a request that changes the group. The Question also names the request's sender, for the group's
-// history. The member may be empty. For a commit, the caller adds a history.Mark for each offset.
+// Announce returns a Question about the owner of a group, like OfGroup. Use it for a request that changes the group: the Question
+// also names the request's sender, so that the group's history can record who made the change. The member may be empty. For an
+// offset commit, the caller adds a history.Mark for each offset.
 func (k *Call) Announce(group, member string, generation int32) Question {
 	q, p := OfGroup(group, member), &history.Passage{ID: rand.Uint64(), By: k.Conn.Sender().Actor}
 	q.Passage, p.Connection = p, k.Conn.Number()
@@ -106,9 +107,9 @@ func (k *Call) PassAll(questions []Question, forward func(names []string) error)
 	return k.passAll(questions, func(names []string, _ []Question, _ []ownership.Answer) error { return forward(names) })
 }
 
-// passAll is like PassAll, but passes two more arguments to forward. Both functions check the owners before and after the
-// broker's response. The argument before has the answers of the first check. The argument again has the questions for the second
-// check, and forward may change them.
+// passAll is like PassAll, but passes two more arguments to forward. Like PassAll, it checks the owners twice: before it calls
+// forward, and after. The argument named before contains the answers of the first check. The argument named again contains the
+// questions for the second check, and forward may change them.
 func (k *Call) passAll(questions []Question, forward func(names []string, again []Question, before []ownership.Answer) error) map[string]error {
 	passed := map[string]error{}
 	var atBroker []Question
@@ -121,7 +122,7 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 		case v.Owner == ownership.Nobody:
 			passed[q.ID] = coordinator.ErrNotCoordinator // clients look for the coordinator again
 		case v.Owner == ownership.Broker:
-			passed[q.ID], q.Claim, q.Passage = nil, false, nil // if the second check claimed the id again, it would miss a change of the owner
+			passed[q.ID], q.Claim, q.Passage = nil, false, nil // the second check must only read the owner: if it made the broker the owner again, it would miss a change of the owner
 			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.ID)
 		}
 	}

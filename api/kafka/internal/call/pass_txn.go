@@ -16,8 +16,9 @@ func (k *Call) AwaitTxn(req txn.Request) (txn.Response, error) {
 	return wait.Reply(context.Background(), func(reply func(txn.Response, error)) { k.Conn.Transactions().Txn(req, reply) })
 }
 
-// PassProducer is like Pass, for the request of a producer. During and after a change of the transactional id's owner, kcoord may
-// answer the request itself instead of forwarding it. In that case, passage.IsAnswered is true, and passage contains the answer.
+// PassProducer is like Pass, for the request of a producer. While the transactional id moves between kcoord and the broker, and
+// afterwards, kcoord may answer the request itself instead of forwarding it. In that case, the result passage contains the
+// answer, and its field IsAnswered is true.
 func (k *Call) PassProducer(pass txn.Pass, forward func() (kmsg.Response, error)) (p Part, passage txn.Passage, isPassed bool) {
 	p, isPassed = k.Pass(OfTxn(pass.TransactionalID), func() (kmsg.Response, error) {
 		if !k.May(access.TxnWrite, pass.TransactionalID) { // check the right first, because a txn.Pass changes the shard's state
