@@ -64,9 +64,9 @@ type largeLogins struct {
 	sizes map[*conn]int // the size of each connection's largest frame
 }
 
-// add reports whether the shared budget has room for c's frame of n bytes. If the budget is exceeded, add closes the connection
-// with the largest frame, which may be c. Refusing the newest frame instead would let a few attackers use up the budget, and lock
-// out all clients whose SASL tokens are long.
+// add reports whether the budget that all unauthenticated clients share has room for c's frame of n bytes. If the budget is
+// exceeded, add closes the connection with the largest frame, which may be c. It does not simply refuse the newest frame, because
+// a few attackers could then use up the budget and lock out all clients with long SASL tokens.
 func (l *largeLogins) add(c *conn, n int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,7 +20,7 @@ type Listener struct {
 	// Advertised is the host:port where clients find the coordinator. If it is empty, each client gets the address that
 	// it has connected to.
 	Advertised string
-	// Gateway has a port for each broker of a cluster. nil: kcoord is a sidecar of one broker.
+	// Gateway has a port for each broker of a cluster. It is nil if kcoord is a sidecar of one broker.
 	Gateway *proxy.Gateway
 	// MayTakePort is nil unless a sidecar shares its port with its broker. It reports whether the sidecar may listen on the port
 	// now. For that, the broker must be listening at the address to which Dial connects, and the sidecar's listener must be as

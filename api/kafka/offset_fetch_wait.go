@@ -13,11 +13,11 @@ import (
 )
 
 // A consumer must repeat its OffsetFetch after COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE and NOT_COORDINATOR. Kafka
-// rarely sends them to a consumer that has just joined, so several libraries get that wrong:
+// rarely sends these errors to a consumer that has just joined, so several libraries mishandle them:
 //
-//	librdkafka before 1.6   version 1: takes an error in a partition for a missing offset, and resets
-//	aiokafka                version 3: ignores the group's error, and resets
-//	later librdkafka        reads nothing until its next assignment; from 2.0, it repeats after the first of the three errors
+//	librdkafka before 1.6   version 1: mistakes a partition's error for a missing offset, and applies auto.offset.reset
+//	aiokafka                version 3: ignores the group's error, and applies auto.offset.reset
+//	later librdkafka        reads nothing until its next assignment; from 2.0, it retries after COORDINATOR_LOAD_IN_PROGRESS
 //	sarama, kafkajs         give up after a few attempts
 //
 // The code in this file checks the outcome of each OffsetFetch on the client's own connection, whether a shard, the broker or
@@ -144,7 +144,8 @@ func (f waitingFetch) discardReply(weight int) {
 	f.Conn, f.Server, f.Began, f.IsRepeated = c, &c.srv.shared, time.Now(), true
 }
 
-// refuse replaces a response that reports an unavailable coordinator, if the client's library may misread that error.
+// refuse handles a response that reports an unavailable coordinator. If the client's library may misread that error, refuse
+// changes the response's error codes, or closes the connection without a response.
 func (f waitingFetch) refuse(asked *kmsg.OffsetFetchRequestGroup, code int16, weight int) {
 	c := f.c
 	isLibrdkafka := c.workarounds.ShouldHideFetchError(f.Version)

@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// routeProduce finds out whether a Produce belongs to a transaction, and whether it has a response. Its fields begin
+// routeProduce finds out whether a Produce belongs to a transaction, and whether it has a response. The request's body begins
 // with the transactional id (since version 3) and acks. With acks=0 there is no response.
 func routeProduce(version int16, body []byte) (call.Route, bool) {
 	pos, length := 0, -1 // the end of the transactional id, and its length; -1: null
@@ -75,12 +75,12 @@ func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) err
 	if err != nil {
 		return err
 	}
-	defer func() { p.End(silent) }() // does nothing if the call for the forwarded request will report the end of the Produce
+	defer func() { p.End(silent) }() // reports that the Produce is no longer in flight, unless slot.forwards has taken over that task
 	if !p.IsRefused() {
 		if err := c.forward(a, h, n, silent, p); err != nil {
 			return err
 		}
-		if silent && p.HasRefused() { // no response can report this, so close the connection
+		if silent && p.HasRefused() { // with acks=0, no response can report the refused partitions, so close the connection
 			return errRefused
 		}
 		return nil
@@ -130,8 +130,8 @@ func (k *slot) countRefused(p *proxy.Produce) {
 	}
 }
 
-// forwards makes a call wait for the broker's response to the Produce request p. When the response arrives, or the connection to
-// the broker breaks, the call tells the transaction's shard that p is no longer in flight.
+// forwards attaches the forwarded Produce request p to the call. When the broker's response arrives, or the connection to the
+// broker breaks, the call tells the transaction's shard that p is no longer in flight.
 func (k *slot) forwards(p *proxy.Produce) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()

@@ -63,8 +63,9 @@ func OnlyAllowed[T any](k *Call, r access.Right, items []T, name func(*T) string
 	return slices.DeleteFunc(items, func(item T) bool { return denied[name(&item)] })
 }
 
-// FilterResponse waits for the coordinator, and lets filter remove the data that the client may not see. A handler
-// calls it last. The writer does not send the response until the handler has returned.
+// FilterResponse waits for the coordinator's response, and lets filter remove the data that the client may not see. A handler
+// calls it last. The client cannot get the unfiltered response, because the connection sends it only after the handler has
+// returned.
 func FilterResponse[R kmsg.Response](k *Call, filter func(R)) {
 	if !k.Conn.Authorizes() {
 		return

@@ -18,7 +18,7 @@ const (
 // Unchanged is a response of the broker that the client gets as it is.
 type Unchanged struct{ kmsg.Response }
 
-// VerdictOf returns the verdict in a response of the broker, which may be nil. A request counts as accepted if the broker has
+// VerdictOf returns the Verdict for a response of the broker. resp may be nil. A request counts as accepted if the broker has
 // accepted at least one of its partitions.
 func VerdictOf(resp any) Verdict {
 	switch r := resp.(type) {

@@ -49,7 +49,7 @@ type Handler struct {
 	Forward func(kmsg.Request) (kmsg.Response, error)
 	// Before is a broker's ApiVersions response from just before the request. It may be nil.
 	Before *kmsg.ApiVersionsResponse
-	// AwaitShown waits until this node announces the requested levels, or until ctx ends.
+	// AwaitShown waits until this node announces the feature levels that r requests, or until ctx ends.
 	AwaitShown func(ctx context.Context, r features.Request)
 }
 
@@ -96,7 +96,8 @@ func (h Handler) Handle(ctx context.Context, req *kmsg.UpdateFeaturesRequest) (*
 		return failAll(result), nil
 	}
 
-	// Ignore the error. If this call fails, the quorum's next leader updates kcoord's records to match the cluster's new levels.
+	// The cluster has accepted the new feature levels, so update kcoord's records to match. Ignore an error, because the quorum's
+	// next leader then makes the update.
 	refusal, _ := h.Guard.Do(ctx, features.Call{Step: features.Follow, Request: r, Timeout: until(85)})
 	ctx, cancel := context.WithTimeout(ctx, min(until(90), maxShowWait))
 	defer cancel()

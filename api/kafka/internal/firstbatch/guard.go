@@ -10,9 +10,10 @@
 // batch may have passed through another node, or before a restart, and its response may be lost. So the Guard asks the
 // broker before it refuses a batch. If it gets no answer, it only delays the batch for a short time.
 //
-// The Guard asks the broker to which the batch was sent, even if another broker leads the partition now. The producer repeats
-// its first batch at the new leader. Once that batch is acknowledged, an OUT_OF_ORDER_SEQUENCE_NUMBER on the old connection
-// would fail the transaction.
+// The Guard asks the broker to which the batch was sent, even if another broker leads the partition now. If so, the producer gets
+// NOT_LEADER_OR_FOLLOWER instead of OUT_OF_ORDER_SEQUENCE_NUMBER. That matters because the producer repeats its first batch at
+// the new leader. Once that batch is acknowledged, an OUT_OF_ORDER_SEQUENCE_NUMBER on the old connection would fail the
+// transaction.
 package firstbatch
 
 import (
@@ -28,11 +29,11 @@ import (
 )
 
 const (
-	// awaitFor is how long the Guard expects the retry of a batch that was not written. The wait is limited because the retry may
-	// have reached the broker by another route.
+	// awaitFor is how long the Guard waits for a producer to retry a first batch that the broker has not written. The wait is
+	// limited, because the retry may have reached the broker without passing this Guard.
 	awaitFor = time.Minute
-	// delayFor replaces awaitFor if the broker does not answer the Guard's question about the producer. The Guard then holds back
-	// later batches only for this long.
+	// delayFor replaces awaitFor if the broker does not say whether a partition knows the producer. The Guard then holds back the
+	// batches that follow the producer's first batch only for this long.
 	delayFor = 5 * time.Second
 	// trustFor is how long after a successful write the Guard assumes that the partition still knows the producer. The limit
 	// applies only to transaction version 1. In that version, a partition can forget a producer that still uses its epoch.
@@ -162,7 +163,7 @@ func (g *Guard) Answered(w Write, p entity.TopicPartition, code int16) {
 	switch code {
 	case 0:
 		g.put(w, p, true)
-	case kerr.UnknownTopicOrPartition.Code, kerr.NotLeaderForPartition.Code: // the leader has not seen the batch
+	case kerr.UnknownTopicOrPartition.Code, kerr.NotLeaderForPartition.Code: // the batch has not reached the partition's leader
 		if _, isSeen := g.find(w, p); isSeen && !w.IsVersion2 {
 			delete(g.recent, g.keyOf(w, p))
 			delete(g.older, g.keyOf(w, p))
@@ -170,8 +171,8 @@ func (g *Guard) Answered(w Write, p entity.TopicPartition, code int16) {
 	}
 }
 
-// keyOf returns the key for a write to a partition. The key includes the transactional id, because the client has proved its
-// right only on that id.
+// keyOf returns the map key for a write to a partition. The key includes the transactional id, because the client was authorized
+// only for that id, and not for the producer id.
 func (g *Guard) keyOf(w Write, p entity.TopicPartition) uint64 {
 	type key struct {
 		id        string

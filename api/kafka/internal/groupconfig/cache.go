@@ -20,7 +20,8 @@ import (
 const (
 	// maxAge is how long settings are used without a refresh.
 	maxAge = 10 * time.Second
-	// deniedAge replaces maxAge if kcoord's account may not read the settings. The broker logs each denial.
+	// deniedAge replaces maxAge if kcoord's account may not read the settings. It is longer, because the broker logs each denied
+	// request.
 	deniedAge = 5 * time.Minute
 	// changeLag is how long a broker may still show the old settings after it has confirmed a change.
 	changeLag = time.Second
@@ -153,8 +154,9 @@ func (c *Cache) entry(id string) *entry {
 	return e
 }
 
-// makeRoom evicts random groups. It prefers groups without overrides, because an eviction does not change their settings. It
-// keeps queued groups, so that the limit of the cache also limits its queues.
+// makeRoom evicts random groups, and reports whether the cache now has room for this many bytes. It prefers groups without
+// settings of their own, because these use the defaults even after an eviction. It never evicts a group that is queued for a
+// refresh, so the cache's size limit also limits the queues.
 //
 // REQUIRES: mu held.
 func (c *Cache) makeRoom(bytes int) bool {

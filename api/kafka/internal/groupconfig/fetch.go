@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Broker is a connection with kcoord's account. Any goroutine may call CanDescribe; only Run calls the others.
+// Broker is a connection to a broker with kcoord's account. Any goroutine may call CanDescribe. Only Cache.Run calls Describe and
+// Close.
 type Broker interface {
 	CanDescribe() bool
 	Describe(context.Context, *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error)
@@ -116,7 +117,7 @@ func (e *entry) update(r *kmsg.DescribeConfigsResponseResource, asked time.Time)
 	}
 }
 
-// warnOfDenial logs the first denial of a process.
+// warnOfDenial logs a warning if the broker has denied kcoord access to a group's settings. It warns only once.
 func (c *Cache) warnOfDenial(resp *kmsg.DescribeConfigsResponse) {
 	for i := range resp.Resources {
 		if r := &resp.Resources[i]; r.ErrorCode == kerr.GroupAuthorizationFailed.Code && !c.hasWarned {

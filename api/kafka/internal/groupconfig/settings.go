@@ -54,7 +54,7 @@ func (b *bounds) apply(own overrides) group.ConsumerSettings {
 	set(&s.SessionTimeout, sessionTimeout, b.least.SessionTimeout, b.most.SessionTimeout)
 	set(&s.HeartbeatInterval, heartbeatInterval, b.least.HeartbeatInterval, b.most.HeartbeatInterval)
 	set(&s.AssignmentInterval, assignmentInterval, b.least.AssignmentInterval, b.most.AssignmentInterval)
-	if s.HeartbeatInterval >= s.SessionTimeout { // possible because the broker validates an override against its own defaults, not kcoord's
+	if s.HeartbeatInterval >= s.SessionTimeout { // can happen, because the broker validates a group's settings against the broker's defaults, not kcoord's
 		s.HeartbeatInterval = max(s.SessionTimeout/3, time.Millisecond)
 	}
 	return s

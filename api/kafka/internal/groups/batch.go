@@ -10,9 +10,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// askGroups completes one part of the call for each group of a batched request. The map passed has the results for the groups
-// that were forwarded to the broker. Any other group gets a denial if the client lacks the right r on it. For the remaining
-// groups, askGroups sends ask(id) to the group's shard, and uses the reply.
+// askGroups completes one part of the call for each group of a batched request. A group that was forwarded to the broker gets its
+// result from passed[id]. Any other group gets a denial if the client lacks the right r on it. For the remaining groups,
+// askGroups sends ask(id) to the group's shard, and uses the reply.
 func askGroups(k *call.Call, ids []string, passed map[string]call.Part, r access.Right, ask func(id string) group.Request, respond call.ResponseFunc) {
 	denied := k.Denied(r, withoutPassed(ids, passed)...)
 	k.ExpectParts(len(ids), respond)

@@ -69,9 +69,9 @@ func forwardConsumerHeartbeat(k *call.Call) (kmsg.Response, error) {
 	if err != nil || req.MemberEpoch <= 0 || !isOfOtherType(resp.(*kmsg.ConsumerGroupHeartbeatResponse)) {
 		return resp, err
 	}
-	// The broker says that the group is not a consumer group. That error would be fatal for the client, so make the member rejoin
-	// instead. This can happen after kcoord was lost, if classic members of the same group have already joined the broker's copy
-	// of the group.
+	// The broker says that the group is not a consumer group. This can happen after kcoord was lost, if classic members of the
+	// same group have already joined it at the broker. The broker's error would be fatal for the client, so answer
+	// UNKNOWN_MEMBER_ID, which makes the member rejoin.
 	return &kmsg.ConsumerGroupHeartbeatResponse{Version: k.Version, ErrorCode: kerr.UnknownMemberID.Code}, nil
 }
 

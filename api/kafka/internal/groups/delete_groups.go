@@ -76,7 +76,7 @@ func forwardDeletion(k *call.Call, ids []string) (results []kmsg.DeleteGroupsRes
 	return results, err
 }
 
-// forgetDeleted makes kcoord treat the ids of the groups that the broker has deleted as new again.
+// forgetDeleted rechecks the owner of each group that the broker has deleted, so that kcoord treats the group's id as new again.
 func forgetDeleted(k *call.Call, passed map[string]call.Part) {
 	var names []entity.Name
 	for id, p := range passed {

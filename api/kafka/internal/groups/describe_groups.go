@@ -74,7 +74,8 @@ func describeAtBroker(k *call.Call, ids []string, include bool) ([]kmsg.Describe
 	return groups, nil
 }
 
-// optionalOperations are the groupOperations that a client can lack although it may describe the group.
+// optionalOperations maps the operations on a group to the rights that they need. It omits DESCRIBE, because a client that gets a
+// group's description has that right.
 var optionalOperations = map[kmsg.ACLOperation]access.Right{
 	kmsg.ACLOperationRead:            access.GroupRead,
 	kmsg.ACLOperationDelete:          access.GroupDelete,
@@ -82,8 +83,9 @@ var optionalOperations = map[kmsg.ACLOperation]access.Right{
 	kmsg.ACLOperationAlterConfigs:    access.GroupAlterConfigs,
 }
 
-// removeDeniedOperations reduces each group's authorized operations to those that the client may perform. It copies them from the
-// broker's own description of the group. It sends test requests only for the groups that the broker does not describe.
+// removeDeniedOperations reduces each group's authorized operations to those that the client may perform. If the broker describes
+// a group too, removeDeniedOperations copies the operations from that description. For the other groups, it checks each right
+// separately.
 func removeDeniedOperations[G any](k *call.Call, groups []*G, fields func(*G) (id string, errorCode int16, operations *int32)) {
 	var described []string
 	for i := range groups {

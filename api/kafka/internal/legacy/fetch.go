@@ -78,7 +78,7 @@ func (t *translation) fetch(old *kmsg.FetchRequest) (kmsg.Response, error) {
 		}
 		next, wait = behind(order), 0
 		if len(next) == 0 && f.hasNoNews() && time.Now().Before(deadline) {
-			next, wait = order, time.Until(deadline) // wait for records; otherwise a marker at the end of the log would make the client poll in a busy loop
+			next, wait = order, time.Until(deadline) // wait for records; if the log ends with a transaction marker, the client would otherwise poll in a busy loop
 		}
 	}
 	return f.response(), nil //nolint:nilerr // without more memory, the client gets the messages so far
@@ -103,9 +103,9 @@ func newFetch(t *translation, old *kmsg.FetchRequest) *fetch {
 	return f
 }
 
-// fairOrder returns the order in which the partitions fill the response. A client rotates the order of its partitions only if it
-// has set its own size limit for the response. For other clients, kcoord rotates the order, so that kcoord's size limit starves
-// no partition.
+// fairOrder returns the order in which the partitions fill the response. A size limit could starve the last partitions, unless
+// the order rotates. If the client has set the limit, the client rotates the order itself. If the response could reach kcoord's
+// limit first, fairOrder starts at a random partition.
 func (f *fetch) fairOrder() []*fetchPartition {
 	isClientLimit := f.old.Version >= firstWithMaxBytes && int(f.old.MaxBytes) <= f.maxBytes
 	if isClientLimit || requested(f.partitions) <= int64(f.maxBytes) {
@@ -140,7 +140,7 @@ func (f *fetch) round(partitions []*fetchPartition, wait time.Duration, minLimit
 	// Each message set takes memory twice: once by itself, and once in the frame.
 	defer func() { f.memory.tryResize(2 * f.size) }()
 	resp, err := f.Broker.Ask(f.request(partitions, wait, minLimit), func(size int) error {
-		f.maxBytes = min(f.maxBytes, f.memory.total.share()) // the share may have shrunk while the broker waited
+		f.maxBytes = min(f.maxBytes, f.memory.total.share()) // the size limit for each response may have shrunk while the broker waited for records
 		room := min(requested(partitions), int64(max(f.maxBytes-f.size, 0)), maxGrowth*int64(size))
 		return f.memory.resize(f.ctx, size+max(2*(f.size+int(room)), f.memory.wanted))
 	})
@@ -251,7 +251,7 @@ func (f *fetch) cut(p *fetchPartition, set []byte) []byte {
 	case f.old.Version >= firstWithMaxBytes, f.isFull && f.size > 0:
 		return set[:0] // a later response delivers this partition's messages
 	}
-	return set[:min(first, p.maxBytes)] // the beginning of a message tells the client to raise its limit
+	return set[:min(first, p.maxBytes)] // a truncated message tells an old client to raise its size limit
 }
 
 // response builds the client's response, with the partitions in the order of the request. It lists all partitions, or none after

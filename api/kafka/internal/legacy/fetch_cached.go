@@ -22,8 +22,8 @@ const (
 	maxCacheAge = 5 * time.Minute
 )
 
-// usesCache reports whether the fetch may use the cache. A client that claims to be a replica may not, because the broker would
-// record the offset in kcoord's probe as that replica's position.
+// usesCache reports whether the fetch may use the cache. A client that claims to be a replica may not. kcoord validates the cache
+// with an extra Fetch, and the broker would record that Fetch's offset as the replica's position.
 func (f *fetch) usesCache() bool { return f.Cache != nil && f.old.ReplicaID == -1 }
 
 // learnTopicIDs sets the topic id of each partition. It asks the broker once for each topic.
@@ -71,7 +71,8 @@ func (f *fetch) cached(p *fetchPartition) *cacheEntry {
 	return e
 }
 
-// addCached adds the cached records that the broker confirms. It returns the partitions that are left to fetch.
+// addCached asks the broker whether the cached records are still valid, and adds the valid ones to the response. It returns the
+// partitions that are left to fetch.
 func (f *fetch) addCached(order []*fetchPartition) (left []*fetchPartition, err error) {
 	if !f.usesCache() {
 		return order, nil
@@ -135,8 +136,9 @@ func (f *fetch) probe(partitions []*fetchPartition) *kmsg.FetchRequest {
 	return req
 }
 
-// confirm reports whether a cache entry is still valid according to the probe's result: the client may still read it, and the
-// broker's log still contains its batches. If the entry is not valid, confirm removes it from the cache.
+// confirm reports whether a cache entry is still valid: the client may still read it, and the broker's log still contains its
+// batches. result is the broker's answer to the request from f.probe. If the entry is not valid, confirm removes it from the
+// cache.
 func (f *fetch) confirm(p *fetchPartition, e *cacheEntry, result *kmsg.FetchResponseTopicPartition) bool {
 	switch {
 	case result == nil:

@@ -23,8 +23,8 @@ type offsetQuery struct {
 
 type offsetResults map[offsetQuery]kmsg.ListOffsetsResponseTopicPartition
 
-// listOffsets translates ListOffsets 0, which returns the offsets at which segments start, newest first. Brokers no
-// longer reveal their segments, so the list has at most two offsets: that of the timestamp, and the start of the log.
+// listOffsets translates ListOffsets 0, which returns the offsets at which segments start, newest first. Brokers no longer reveal
+// their segments, so the list has at most two entries: the offset for the requested timestamp, and the log start offset.
 func (t *translation) listOffsets(old *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
 	results := offsetResults{}
 	for _, queries := range offsetQueries(old) {
@@ -120,7 +120,7 @@ func (r offsetResults) list(tp topicPartition, timestamp int64) ([]int64, int16)
 	case found.Offset == start && found.Timestamp > timestamp: // all records are newer
 		return nil, 0
 	case found.Offset == r[offsetQuery{tp, anyTime}].Offset && timestamp < time.Now().UnixMilli():
-		found.Offset = start // all earlier records lack a timestamp, so they may be newer than the requested time
+		found.Offset = start // the records before found.Offset have no timestamp, so include them: they may be newer than the requested time
 	case found.Offset < 0: // all records are older
 		found = r[offsetQuery{tp, latest}]
 	}

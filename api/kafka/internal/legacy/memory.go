@@ -78,7 +78,8 @@ func (p *pool) acquire(ctx context.Context, n int64) error {
 	return p.Acquire(ctx, n)
 }
 
-// abortSlow aborts the oldest slow writes until they free n bytes.
+// abortSlow aborts the responses that clients read too slowly, oldest first. It stops once the aborted responses add up to n
+// bytes.
 func (p *pool) abortSlow(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -96,7 +97,8 @@ type reservation struct {
 	wanted int // minimum reservation for the retry after errOutgrown
 }
 
-// resize changes the reservation to n bytes. If they are not available, it waits, but only if the reservation is still empty.
+// resize changes the reservation to n bytes. If that much memory is not available, resize waits if the reservation is still
+// empty, and otherwise fails.
 func (r *reservation) resize(ctx context.Context, n int) error {
 	if r.tryResize(n) {
 		return nil

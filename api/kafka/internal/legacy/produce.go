@@ -82,7 +82,8 @@ func (t *translation) produceSilently(req *kmsg.ProduceRequest, results produceR
 	return nil
 }
 
-// upConvert returns the request for the broker, and the results of the partitions that are not in it.
+// upConvert converts an old Produce into a request for the broker. It also returns the results for the partitions that the new
+// request omits, because their message sets are empty or were refused.
 func (t *translation) upConvert(old *kmsg.ProduceRequest) (*kmsg.ProduceRequest, produceResults, error) {
 	sets, size := messageSets(old)
 	size += len(sets) * recordbatch.HeaderSize
@@ -123,8 +124,8 @@ func (t *translation) upConvert(old *kmsg.ProduceRequest) (*kmsg.ProduceRequest,
 	return req, results, nil
 }
 
-// messageSets returns the set of each partition, and the size of all sets. If a request names a partition twice, the
-// last set counts, as in Kafka.
+// messageSets returns the message set of each partition, and the total size of the sets. If a request names a partition twice,
+// the last set is used, as in Kafka.
 func messageSets(req *kmsg.ProduceRequest) (sets map[topicPartition][]byte, size int) {
 	sets = map[topicPartition][]byte{}
 	for _, topic := range req.Topics {

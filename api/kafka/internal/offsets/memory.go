@@ -26,7 +26,7 @@ func withMemory(c *call.Call) *offsetCall {
 // Clear prepares the memory for the next request.
 func (k *offsetCall) Clear() {
 	k.commit.reset()
-	if k.usesFetch { // commits skip fetch.reset, whose large stack frame would grow the writer goroutine's stack
+	if k.usesFetch { // skip fetch.reset after a commit, because its large frame would grow the stack of the goroutine that writes responses
 		k.fetch.reset()
 		k.usesFetch = false
 	}

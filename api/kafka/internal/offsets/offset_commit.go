@@ -71,8 +71,8 @@ func (k *offsetCall) removeDeniedTopics() {
 	m.request.Topics = m.request.Topics[:kept]
 }
 
-// removeRefusedTopics removes the topics and partitions that the client may not read, or that the broker does not have.
-// It records their errors. A denied name gets the same error whether the topic exists or not.
+// removeRefusedTopics removes the topics and partitions that the client may not read, or that the broker does not have. It
+// records their errors. If the client names a topic that it may not read, it gets the same error whether the topic exists or not.
 func (k *offsetCall) removeRefusedTopics() {
 	m := &k.commit
 	var lookupCode int16
@@ -86,7 +86,7 @@ func (k *offsetCall) removeRefusedTopics() {
 	for i := range m.request.Topics {
 		t := m.request.Topics[i]
 		known, errorCode := m.knownTopics[i], lookupCode
-		if denied[t.Topic] && (known != nil || k.Version < 10) { // a topic with an unknown id has no name on which to check the right
+		if denied[t.Topic] && (known != nil || k.Version < 10) { // since version 10, topics have ids; if an id is unknown, there is no topic name to authorize
 			known, errorCode = nil, kerr.TopicAuthorizationFailed.Code
 		}
 		t.Partitions = k.removeUnknownPartitions(&t, known, errorCode)
@@ -171,7 +171,7 @@ func offsetCommitResponse(c *call.Call, resp group.Response, err error) kmsg.Res
 	}
 	for i := range out.Topics {
 		t := &out.Topics[i]
-		if k.Version >= 10 && t.Topic != "" { // the broker's response may have only the id
+		if k.Version >= 10 && t.Topic != "" { // a topic without a name comes from the broker's response, and already has its id
 			t.TopicID = k.requestedTopicID(i, t.Topic)
 		}
 		for j := range t.Partitions {

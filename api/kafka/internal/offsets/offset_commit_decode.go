@@ -21,8 +21,8 @@ type commitMemory struct {
 }
 
 const (
-	// smallRequest is the largest number of partitions for which a call keeps its decoding memory for the next request. Larger
-	// memory goes to a pool that all calls share.
+	// smallRequest is the largest number of partitions for which a call keeps its decoding buffers for the next request. Larger
+	// buffers go to a pool that all calls share.
 	smallRequest = 1024
 	// largestReused is the largest number of partitions for which memory is used again. Larger memory is left to the garbage
 	// collector.
@@ -33,7 +33,7 @@ const (
 
 var largeCommitMemories sync.Pool
 
-// grow replaces m with a larger commitMemory from the pool, if a request with this many bytes may not fit.
+// grow replaces m with a larger commitMemory from the pool if m might be too small for a request of this many bytes.
 func (m *commitMemory) grow(bytes int) {
 	if bytes <= minPartitionSize*max(smallRequest, cap(m.partitions)) {
 		return

@@ -64,7 +64,7 @@ func (k *offsetCall) passCommit() bool {
 		}
 		return k.forward(req.Group, req)
 	})
-	req.Version = k.Version // forward may have changed it to the broker's version
+	req.Version = k.Version // k.forward may have changed req.Version to the broker's version
 	if isPassed {
 		k.Respond = offsetCommitResponse
 		k.Complete(p.Resp, p.Err)

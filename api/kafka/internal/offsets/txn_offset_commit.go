@@ -30,7 +30,7 @@ import (
 func txnOffsetCommit(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.Version = k.Version
-	if err := wire.DecodeRequest(req, bytes.Clone(body)); err != nil { // the group keeps the strings of pending offsets
+	if err := wire.DecodeRequest(req, bytes.Clone(body)); err != nil { // clone, because the decoded strings point into the buffer, and the group keeps them with its pending offsets
 		return err
 	}
 	var failures []failure
@@ -44,7 +44,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 		return txnOffsetCommitResponse(k, req, failures, resp, err)
 	}
 	ofID, ofGroup, isGuarded := txnCommitOwners(k, req)
-	needsCheck := isGuarded && (req.MemberID == "" || req.Generation < 0) // if the commit names a member, the broker checks it
+	needsCheck := isGuarded && (req.MemberID == "" || req.Generation < 0) // if the commit names a member, the broker checks that member itself
 	switch {
 	case ofID == ownership.Nobody || ofGroup == ownership.Nobody:
 		k.Complete(nil, coordinator.ErrNotCoordinator)
@@ -59,7 +59,7 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	failures = removeRefusedTxnTopics(k, req)
 	if len(req.Topics) == 0 {
 		if ofID == ownership.Broker && ofGroup == ownership.Broker {
-			k.Recheck(call.OfGroup(req.Group, "").Name) // txnCommitOwners may have claimed the group for the broker
+			k.Recheck(call.OfGroup(req.Group, "").Name) // txnCommitOwners may have made the broker the group's owner, but the broker gets no commit
 		}
 		k.Complete(kmsg.NewPtrTxnOffsetCommitResponse(), nil)
 		return nil
@@ -87,8 +87,8 @@ func txnOffsetCommit(k *call.Call, body []byte) error {
 	return nil
 }
 
-// findTxnTopics returns each topic of a request, or nil if it is unknown. It sets the missing names and ids in the
-// request. The error says why the broker could not be asked.
+// findTxnTopics returns the metadata of each topic in a request. The element for an unknown topic is nil. findTxnTopics also
+// fills in the name and the id of each known topic in the request. The error says why the broker could not be asked.
 func findTxnTopics(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (topics []*upstream.Topic, err error) {
 	lookup := k.Server.LookupTopics()
 	for i := range req.Topics {
@@ -132,7 +132,7 @@ func removeRefusedTxnTopics(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (fai
 		if err != nil {
 			missing = call.Code(err)
 		}
-		if denied[t.Topic] && (known != nil || k.Version < 6) { // a topic with an unknown id has no name on which to check the right
+		if denied[t.Topic] && (known != nil || k.Version < 6) { // since version 6, topics have ids; if an id is unknown, there is no topic name to authorize
 			known, missing = nil, kerr.TopicAuthorizationFailed.Code
 		}
 		// As in Kafka, the response contains an unknown topic even if the request lists no partitions for it.
@@ -166,7 +166,7 @@ func txnOffsetCommitResponse(k *call.Call, req *kmsg.TxnOffsetCommitRequest, fai
 	for i := range out.Topics {
 		t := &out.Topics[i]
 		t.TopicID = ids[t.Topic]
-		if err != nil { // after a denial, the topics may have no names, so match them by position
+		if err != nil { // if authorization has failed, the topics may have only ids, so match them by position
 			t.TopicID = req.Topics[i].TopicID
 		}
 		for j := range t.Partitions {

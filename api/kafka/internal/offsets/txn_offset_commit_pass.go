@@ -21,14 +21,14 @@ import (
 //	kcoord   kcoord   kcoord stores the offsets
 //	broker   broker   the request passes through
 //	kcoord   broker   kcoord adds the broker's partition to its transaction, forwards the request, and sends the marker
-//	broker   kcoord   no marker would ever come: a new group is left to the broker, and any other one is given back
+//	broker   kcoord   kcoord would never get the marker, so it leaves a new group to the broker, and hands over an existing one
 
-// lastWithoutAdding is the last version of TxnOffsetCommit that only stores offsets. In later versions, the broker also asks its
-// own coordinator to add the group to the transaction.
+// lastWithoutAdding is the last version of TxnOffsetCommit that only stores offsets. When a broker gets a later version, it also
+// asks Kafka's transaction coordinator to add the group to the transaction.
 const lastWithoutAdding = 4
 
 // txnCommitOwners returns the owner (kcoord or the broker) of the transactional id, and the owner of the group. isGuarded means
-// that kcoord's member check applies to the group although the broker owns it.
+// that kcoord checks the group's commits that name no member, although the broker owns the group.
 func txnCommitOwners(k *call.Call, req *kmsg.TxnOffsetCommitRequest) (ofID, ofGroup ownership.Owner, isGuarded bool) {
 	id, g := call.OfTxn(req.TransactionalID), call.OfGroup(req.Group, "")
 	if k.Conn.Owns(id.Name) && k.Conn.Owns(g.Name) {
@@ -92,8 +92,8 @@ type refusal int16
 
 func (r refusal) Error() string { return kerr.TypedErrorForCode(int16(r)).Message }
 
-// checkGuarded runs kcoord's member check on a commit that names no member, for a group that the broker owns. It returns nil if
-// the commit may be forwarded.
+// checkGuarded asks kcoord's shard whether to accept a commit that names no group member. The broker owns the group, but cannot
+// check such a commit against the group's members. checkGuarded returns nil if the commit may be forwarded.
 func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Actor, ofID ownership.Owner) error {
 	q := call.OfGroup(req.Group, "")
 	q.Commit = &ownership.Commit{By: by, Version: k.Version, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
@@ -117,8 +117,8 @@ func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Act
 }
 
 // makeAbortableIfDrained replaces the broker's fatal FENCED_INSTANCE_ID by UNKNOWN_MEMBER_ID, so that the producer can abort. It
-// does so only if kcoord removed the member when it gave the group back to the broker. The client may have built its commit with
-// that old member id, and sent it after it had joined the broker's group.
+// does so only if kcoord removed the member while giving the group back to the broker. A client can build a commit with its old
+// member id, rejoin the group at the broker, and only then send the commit.
 func makeAbortableIfDrained(k *call.Call, req *kmsg.TxnOffsetCommitRequest, resp any) error {
 	fenced := fencedPartitions(resp)
 	if fenced == nil {
@@ -203,7 +203,7 @@ func forwardInOwnTxn(k *call.Call, req *kmsg.TxnOffsetCommitRequest, begin txn.B
 	if verdict.Counted {
 		defer func() {
 			end := txn.EndWrite{TransactionalID: begin.TransactionalID, Producer: begin.Producer, Unanswered: !isAnswered}
-			k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // if this fails, the next leader assumes that the commit is unanswered
+			k.Conn.Transactions().Txn(end, func(txn.Response, error) {}) // if this fails, the quorum's next leader assumes that the broker never answered the commit
 		}()
 	}
 	if err := check(); err != nil {

@@ -54,12 +54,12 @@ type Topics interface {
 	RefreshCatalog(context.Context)
 }
 
-// Job asks for the topics of one group.
+// Job asks a Resolver for the topics that match the regular expressions of one group.
 type Job struct {
 	Group    string
 	Patterns []string
-	// IsNew means that a member has just subscribed. The job then refreshes the catalog first, because the member may have
-	// created its topics a moment ago.
+	// IsNew means that a member has just subscribed. The resolver then refreshes its list of the cluster's topics before it
+	// matches the patterns, because the member may have created its topics a moment ago.
 	IsNew bool
 	// Denied returns the names that the member may not describe. It is nil if the member may describe all topics.
 	Denied func(names []string) (map[string]bool, error)
@@ -74,7 +74,7 @@ type Resolver struct {
 	log        zerolog.Logger
 	compile    func(pattern string) (matches func(name string) bool)
 	processors chan struct{} // has an element for each job that is matching names
-	names      atomic.Int64  // the matches that all jobs hold
+	names      atomic.Int64  // the number of matching topic names that all jobs keep in memory
 	done       sync.WaitGroup
 
 	mu          sync.Mutex
@@ -192,7 +192,8 @@ func (r *Resolver) hasSlowJob(k key) bool {
 	return has
 }
 
-// match returns the sorted names that match a pattern, or errTooSlow after the limit.
+// match returns the sorted names of the catalog's topics that match a pattern. It returns errTooSlow if matching uses more time
+// than limit.
 func (r *Resolver) match(pattern string, catalog *group.Catalog, limit time.Duration) (names []string, err error) {
 	r.processors <- struct{}{}
 	defer func() { <-r.processors }()

@@ -19,7 +19,8 @@ const (
 	freeInterval = time.Second
 )
 
-// Pool keeps unused stacks. It is safe for concurrent use, and its zero value is ready.
+// Pool lends large goroutine stacks, and keeps the unused ones for reuse. It is safe for concurrent use, and its zero value is
+// ready.
 type Pool struct {
 	mu       sync.Mutex
 	idle     []*stack

@@ -46,7 +46,8 @@ func addPartitionsToTxn(k *call.Call, req *kmsg.AddPartitionsToTxnRequest) error
 	if !k.Authorize(right, name, k.Respond) {
 		return nil
 	}
-	// Only clients need rights on the topics. Brokers send version 4 or later, in which req.Topics is empty.
+	// Clients need rights on the topics, but brokers do not. Brokers send version 4 or later, in which req.Topics is empty, so
+	// this check denies them nothing.
 	denied := call.DeniedOf(k, access.TopicWrite, req.Topics, func(t *kmsg.AddPartitionsToTxnRequestTopic) string { return t.Topic })
 	lookup := k.Server.LookupTopics()
 	for i := range all {

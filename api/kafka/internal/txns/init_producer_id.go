@@ -50,8 +50,8 @@ func initProducerIDResponse(k *call.Call, resp group.Response, err error) kmsg.R
 }
 
 // refuseIdempotent answers an invalid InitProducerId request without a transactional id. As in Kafka, an authorization error
-// takes precedence. The client is authorized if it has WRITE on any topic, and kcoord cannot check that with a probe for one
-// resource. So kcoord sends the client's request to the broker, and looks at whether the broker denies it.
+// takes precedence. The client is authorized if it has WRITE on any topic, but kcoord can check a right only on a named resource.
+// So kcoord sends the client's request to the broker, and looks at whether the broker denies it.
 func refuseIdempotent(k *call.Call, req *kmsg.InitProducerIDRequest) error {
 	out := kmsg.NewPtrInitProducerIDResponse()
 	out.ErrorCode, out.ProducerID, out.ProducerEpoch = kerr.InvalidRequest.Code, -1, -1

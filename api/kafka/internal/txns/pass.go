@@ -14,15 +14,16 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// passThrough is like Call.PassThrough for a producer's request. local is the same request as req, in the form that kcoord's
-// shard takes. respond builds the response if the broker has not sent one.
+// passThrough forwards a producer's request to the broker if the broker owns the transactional id. It reports whether it has
+// completed the call. local is the same request as req, in the form that kcoord's shard takes. If there is no response from the
+// broker, respond builds one.
 func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call.ResponseFunc) bool {
 	pass := txn.PassOf(local)
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) { return k.Forward(req) })
 	id, epoch, isAccepted := producerIn(p.Resp)
 	if passage.AwaitsUse && isAccepted {
 		pass.Action = txn.ActUsed
-		_, _ = k.AwaitTxn(pass) // if this fails, the shard learns from the next transaction that the producer id is in use
+		_, _ = k.AwaitTxn(pass) // tells the shard that the producer id is in use; if this fails, the next transaction tells it
 	}
 	if passage.AwaitsMove && isAccepted && *id >= 0 {
 		pass.Action, pass.Issued = txn.ActMove, txn.Producer{ID: txn.ProducerID(*id), Epoch: txn.Epoch(*epoch)}
@@ -59,7 +60,7 @@ func producerIn(resp any) (id *int64, epoch *int16, isAccepted bool) {
 	return nil, nil, false
 }
 
-// passPartitions is passThrough for a client's AddPartitionsToTxn. The argument all contains the request's single transaction.
+// passPartitions calls passThrough for a client's AddPartitionsToTxn. Such a request has a single transaction, which is all[0].
 func passPartitions(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, all []kmsg.AddPartitionsToTxnRequestTransaction) bool {
 	return passThrough(k, txn.AddPartitions{AddPartitionsToTxnRequestTransaction: &all[0]}, req, func(k *call.Call, resp group.Response, err error) kmsg.Response {
 		return addPartitionsResponse(k, all, err, func(int) call.Part { return call.Part{Resp: resp, Err: err} })
@@ -108,8 +109,8 @@ func passBatch(k *call.Call, req *kmsg.AddPartitionsToTxnRequest, lookup *upstre
 }
 
 // answerForMove checks one transaction of a broker's AddPartitionsToTxn. Brokers send this request for a Produce that kcoord has
-// not seen. The broker owns the transactional id, so the result is normally nil, and kcoord forwards the transaction. But if a
-// change of the id's owner decides the outcome, answerForMove returns kcoord's own answer.
+// not seen. The broker owns the transactional id, so the result is normally nil, and kcoord forwards the transaction. But a move
+// of the id between kcoord and the broker may decide the outcome. In that case, answerForMove returns kcoord's own answer.
 func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batchedResult {
 	pass := txn.PassOf(txn.AddPartitions{AddPartitionsToTxnRequestTransaction: t, Broker: true})
 	if errors.Is(lookup.Err, kerr.TopicAuthorizationFailed) {
@@ -131,7 +132,7 @@ func answerForMove(k *call.Call, t *batchedTxn, lookup *upstream.Lookup) *batche
 	return txn.AnswerOnce(t, func(string, int32) int16 { return passage.Code })
 }
 
-// passDescribe passes a DescribeTransactions through for the transactional ids that the broker owns.
+// passDescribe forwards a DescribeTransactions to the broker, for those transactional ids that the broker owns.
 func passDescribe(k *call.Call, ids []string) map[string]call.Part {
 	return call.PassBatch(k, entity.Txn, ids, func(ids []string) ([]kmsg.DescribeTransactionsResponseTransactionState, error) {
 		resp, err := k.Forward(&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids})

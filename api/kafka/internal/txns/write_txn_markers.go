@@ -38,7 +38,7 @@ const BrokerSenderSuffix = "-txn-marker-sender"
 // writeTxnMarkers handles WriteTxnMarkers requests for __consumer_offsets. kcoord writes the markers to its groups. It also
 // forwards the request, because the broker stores its own groups in the real __consumer_offsets.
 func writeTxnMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest) error {
-	if strings.HasSuffix(k.Conn.TxnClient().ID, BrokerSenderSuffix) { // kcoord's groups have no offsets of the broker's transactions
+	if strings.HasSuffix(k.Conn.TxnClient().ID, BrokerSenderSuffix) { // a broker coordinates these transactions, so they have no offsets in kcoord's groups
 		resp, err := k.Forward(req)
 		if err == nil {
 			k.CompleteWith(resp)
@@ -85,7 +85,7 @@ func writeGroupMarkers(k *call.Call, req *kmsg.WriteTxnMarkersRequest, codes map
 			switch localCode := markerErrorCode(k.PartOr(i, err)); {
 			case localCode != 0 || answered && brokerCode == kerr.UnknownTopicOrPartition.Code:
 				codes[key] = localCode
-			case !answered: // the sender must try again; a second marker changes nothing in kcoord's groups
+			case !answered: // the broker gave no result, so make the sender retry; kcoord's groups ignore the repeated marker
 				codes[key] = kerr.NotLeaderForPartition.Code
 			}
 		}
@@ -169,7 +169,7 @@ func writeTxnMarkersResponse(k *call.Call, req *kmsg.WriteTxnMarkersRequest, cod
 	return out
 }
 
-// markersResponse finds or adds topics in a response.
+// markersResponse builds a WriteTxnMarkers response. Its maps find the markers and topics that the response already contains.
 type markersResponse struct {
 	out     *kmsg.WriteTxnMarkersResponse
 	markers map[int64]int

@@ -27,7 +27,8 @@ const UnlistedID = 999_999_999
 // backs off for up to 5 s after each request, and asks the gateways in random order.
 const maxRetryGap = 20 * time.Second
 
-// recentLookups tracks clients across their connections, because franz-go sends each lookup to another address.
+// recentLookups remembers the recent FindCoordinator requests of each client. It spans connections, because franz-go sends each
+// of these requests to a different address.
 type recentLookups struct {
 	mu sync.Mutex
 	at map[uint64]time.Time // by the result of Conn.hash
@@ -70,11 +71,11 @@ func (c *Conn) hash(host string, l Lookup) uint64 {
 	return maphash.Comparable(idSeed, clientLookup{host, c.client.Load(), l})
 }
 
-// ShouldNameAlias reports whether to answer a lookup of franz-go with an alias (the workaround RefuseLookup). host is the
-// client's host, and movedAt is when the coordinator's address last changed.
+// ShouldNameAlias reports whether to answer franz-go's FindCoordinator request (a lookup) with an alias, which is a made-up node
+// id. This is the workaround RefuseLookup. host is the client's host, and movedAt is when the coordinator's address last changed.
 //
-// Only a repeated lookup gets an alias. A connection gets at most one after each change of the address. A lookup at a bootstrap
-// address never gets one, because its client may be new.
+// Only a repeated lookup gets an alias. A connection gets at most one alias after each change of the address. A lookup at a
+// bootstrap address never gets one, because its client may be new.
 func (c *Conn) ShouldNameAlias(now time.Time, host string, l Lookup, movedAt time.Time) bool {
 	if !c.hasAny(isFranz) {
 		return false
@@ -91,8 +92,8 @@ func (c *Conn) ShouldNameAlias(now time.Time, host string, l Lookup, movedAt tim
 	return true
 }
 
-// ShouldListAlias reports whether a Metadata response must list the alias of a broker whose address has changed at movedAt. Any
-// goroutine may call it.
+// ShouldListAlias reports whether a Metadata response must list a broker's alias, which is a made-up node id for franz-go.
+// movedAt is when the broker's address last changed. Any goroutine may call it.
 func (c *Conn) ShouldListAlias(now time.Time, host string, broker int32, movedAt time.Time) bool {
 	return c.hasAny(isFranz) && now.Sub(movedAt) <= maxLookupGap+maxRetryGap && c.server.off != RefuseLookup &&
 		c.server.lookups.has(now, c.hash(host, Lookup{Node: broker}))

@@ -9,9 +9,9 @@ const (
 	// stuckDelay is how long a client must keep repeating a coordinator lookup before it counts as stuck. A healthy consumer also
 	// repeats the lookup while it connects.
 	stuckDelay = 1500 * time.Millisecond
-	// maxLookupGap is the longest pause between two coordinator lookups of one series. A client spreads its lookups over its
-	// connections, and a producer repeats its lookup only after a failed connect, which can take 30 s. A healthy consumer repeats
-	// its lookup every ten minutes.
+	// maxLookupGap is the longest pause after which a coordinator lookup still counts as a repetition of the previous one. It is
+	// long because a client spreads its lookups over its connections. Also, a producer repeats its lookup only after a failed
+	// connect, which can take 30 s. It is shorter than the ten minutes after which a healthy consumer repeats its lookup.
 	maxLookupGap = 5 * time.Minute
 )
 
@@ -38,8 +38,8 @@ func (c *Conn) ShouldRefuseLookup(now time.Time, l Lookup) bool {
 	if !c.MayBeLibrdkafka() {
 		return false
 	}
-	// Refuse a producer's first lookup after a node has left. The check for repeated lookups below cannot recognize a stuck
-	// producer, because its lookups are rare and go to different gateways.
+	// After a node has left, refuse even the first lookup for a transactional id. The check below waits for repeated lookups on
+	// one connection. It would miss a stuck producer, because a producer's lookups are rare and go to different gateways.
 	if ch := &c.server.changes; !l.IsOfGroup && ch.followsDeparture(now) && ch.markHelped(maphash.Comparable(idSeed, l)) {
 		return c.server.use(RefuseLookup)
 	}

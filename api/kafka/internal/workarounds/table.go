@@ -112,10 +112,10 @@ var Table = []Row{
 	},
 }
 
-// Off names a workaround that new servers do not use. Only tests and their builds set it.
+// Off is the name of a workaround to turn off. NewServer reads it. Only tests and their builds set it.
 var Off string
 
-// Server has the state that the connections of a server share.
+// Server has the workarounds' state that all connections of a node share.
 type Server struct {
 	off     Name
 	count   func(Name)

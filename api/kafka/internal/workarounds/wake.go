@@ -23,26 +23,27 @@ import (
 // no records.
 
 const (
-	// WakeDelay is how long a connection must be silent before it is woken. It must exceed one second, because librdkafka does
-	// not look for the coordinator sooner.
+	// WakeDelay is how long a connection must be silent before kcoord closes it to wake a hanging producer. It must exceed one
+	// second, because librdkafka does not look for the coordinator sooner.
 	WakeDelay = 2 * time.Second
-	// repeatPeriod is how long kcoord may repeat the wake-up of a producer. During this period, a new connection with the same
-	// client id may belong to that producer. The period allows three repetitions. It starts again when another client with that
-	// client id is woken.
+	// repeatPeriod is how long kcoord may repeat a wake-up, in which it closes a connection of a hanging producer. During this
+	// period, kcoord assumes that a new connection with the same client id may belong to that producer. The period allows three
+	// repetitions. It starts again when kcoord wakes another client with that client id.
 	repeatPeriod = 3 * WakeDelay
-	// wakePeriod is how long kcoord may wake hanging producers after the cluster has changed. By default, librdkafka remembers an
-	// unused coordinator for this long.
+	// wakePeriod is how long after a change of the cluster kcoord may close connections to wake hanging producers. It equals the
+	// default time for which librdkafka caches an unused coordinator.
 	wakePeriod = 15 * time.Minute
-	// maxUnusedAge is the age beyond which kcoord no longer closes an unused connection to wake its client. A client may have
-	// opened a younger connection because the cluster changed. The client of an older one is merely idle.
+	// maxUnusedAge is the age beyond which kcoord no longer closes an unused connection to wake a hanging producer. A recent
+	// connection may have been opened because the cluster changed. An older unused connection just means that its client is idle.
 	maxUnusedAge = 15 * time.Second
-	// maxHelped limits how many producers and lookups markHelped remembers.
+	// maxHelped limits how many producers and coordinator lookups the workarounds remember. It applies to changes.helped and to
+	// recentLookups.
 	maxHelped = 100_000
 )
 
 // Cluster is a node's view of its cluster.
 type Cluster struct {
-	Role        any     // a comparable value that changes with each term
+	Role        any     // a comparable value that changes with each term of the quorum's leader
 	Brokers     []int32 // the sorted ids of the brokers and voters that count as running
 	Unlisted    []int32 // the ids in Brokers that Metadata omits for librdkafka
 	LacksLeader bool
@@ -63,10 +64,10 @@ type changes struct {
 	mu         sync.Mutex
 	cluster    Cluster
 	changedAt  time.Time
-	leftAt     time.Time            // when a node has last stopped or left Metadata
-	needsRound bool                 // no round has woken the unused connections since leftAt
-	wokenAt    map[uint64]time.Time // the wake-ups that may be repeated, by the hash of the client id
-	helped     map[uint64]bool      // the woken producers and the refused lookups since changedAt
+	leftAt     time.Time            // when a node last stopped, or disappeared from Metadata
+	needsRound bool                 // a node left at leftAt, and no Round has closed the unused connections for that reason yet
+	wokenAt    map[uint64]time.Time // when kcoord last woke a hanging producer, by the hash of its client id; see repeatPeriod
+	helped     map[uint64]bool      // the producers and lookups that have got a workaround since changedAt; see markHelped
 }
 
 // producer is a producer that has added offsets to its transaction.
@@ -84,10 +85,12 @@ type Round struct {
 	wakesProducers, wakesUnused bool
 }
 
-// MayWake reports whether any connection may be woken in this round, so that the server must check each one.
+// MayWake reports whether this round may close any connection to wake a hanging producer. If so, the server must check each
+// connection.
 func (r Round) MayWake() bool { return r.wakesProducers || r.wakesUnused }
 
-// NoteCluster records the node's current view of the cluster, and begins a round of wake-ups. The server calls it regularly.
+// NoteCluster records the node's current view of the cluster. The result says which kinds of connections the server may now close
+// to wake hanging producers. The server calls NoteCluster regularly.
 func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	s.lookups.expire(now)
 	ch := &s.changes
@@ -102,8 +105,9 @@ func (s *Server) NoteCluster(now time.Time, cluster Cluster) Round {
 	}
 	ch.cluster = cluster
 	maps.DeleteFunc(ch.wokenAt, func(_ uint64, at time.Time) bool { return now.Sub(at) >= repeatPeriod })
-	// After a node has left, wait before waking unused connections, because the producers need time to connect elsewhere. While
-	// this node has no leader, wake unused connections in every round, because it may not notice that another node has left.
+	// Closing an unused connection wakes a hanging producer. After a node has left, wait before closing such connections, because
+	// the producers need time to connect elsewhere. While this node has no leader, it may not notice that another node has left,
+	// so allow closing them in every Round.
 	isDepartureDue := ch.needsRound && now.Sub(ch.leftAt) >= 2*WakeDelay
 	if isDepartureDue {
 		ch.needsRound = false
@@ -118,8 +122,9 @@ func (ch *changes) followsDeparture(now time.Time) bool {
 	return now.Sub(ch.leftAt) <= maxLookupGap
 }
 
-// noteWake allows repeated wake-ups for a client id, but only if a node has recently left. Otherwise the producer was probably
-// just slow.
+// noteWake records that kcoord has closed a connection to wake a hanging producer with this client id, so that kcoord can repeat
+// the wake-up. It does nothing unless a node has recently left the cluster. If no node has left, the producer was probably just
+// slow.
 func (ch *changes) noteWake(now time.Time, client uint64) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -163,8 +168,9 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	case kmsg.SASLHandshake, kmsg.SASLAuthenticate:
 		return
 	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry:
-		// librdkafka sends these requests on any connection, so the connection still counts as unused. But a producer that kcoord
-		// has just woken may need the connection to find its coordinator. So do not close it to repeat the wake-up.
+		// librdkafka sends these requests on any connection, so the connection still counts as unused. But kcoord may just have
+		// closed another connection to wake a hanging producer, and that producer may need this one to find its coordinator. So
+		// keep this connection open when kcoord repeats the wake-up.
 		c.mayRepeatWake.Store(false)
 		return
 	case kmsg.EndTxn, kmsg.InitProducerID:
@@ -175,8 +181,9 @@ func (c *Conn) noteUse(key kmsg.Key) {
 	}
 }
 
-// ShouldWake reports whether to apply the workaround WakeProducer or WakeUnused to a connection without requests in flight. If a
-// node has recently left, the wake-up may be repeated later. Any goroutine may call it.
+// ShouldWake reports whether to close a connection to wake a hanging producer (the workarounds WakeProducer and WakeUnused). The
+// connection must have no requests in flight. If a node has recently left, ShouldWake also records the wake-up for
+// ShouldRepeatWake. Any goroutine may call it.
 func (c *Conn) ShouldWake(r Round) bool {
 	if !c.MayBeLibrdkafka() || !c.decideWake(r) {
 		return false
@@ -185,8 +192,9 @@ func (c *Conn) ShouldWake(r Round) bool {
 	return true
 }
 
-// ShouldRepeatWake reports whether to apply the workaround WakeUnused after an earlier wake-up. The connection may be another
-// client's, so the server must ask only at a port that carries no records. Any goroutine may call it.
+// ShouldRepeatWake reports whether to close an unused connection that opened just after kcoord woke a hanging producer with the
+// same client id (the workaround WakeUnused). The connection may belong to another client, so the server must call this method
+// only for a port that carries no records. Any goroutine may call it.
 func (c *Conn) ShouldRepeatWake(r Round) bool {
 	return c.MayBeLibrdkafka() && c.mayRepeatWake.Load() && c.isNewAndUnused(r.now) && c.server.use(WakeUnused)
 }
