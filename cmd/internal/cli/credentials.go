@@ -139,6 +139,7 @@ func (a *AdminFlags) handshakeError(text string) error {
 	case failed:
 		return usererror.Errorf("the TLS handshake with %s failed: %s: check that the TLS flags fit kcoord's admin.ssl.* settings", a.Admin, reason)
 	}
-	// In TLSv1.3, a server refuses a certificate after the client has finished its handshake.
+	// The handshake has succeeded, but the server may still have refused the client's certificate. In TLSv1.3, that refusal
+	// arrives only after the client has finished its handshake.
 	return usererror.Errorf("%s closed the connection after the TLS handshake: set --tls-cert to a client certificate that kcoord trusts", a.Admin)
 }

@@ -15,9 +15,10 @@ const (
 	smallPlan    = 8 << 10 // in bytes; a larger plan is sent alone
 )
 
-// Each calls call for each item, and passes the outcomes to use in the order of the items. With many items, several calls are in
-// flight. After call or use has returned an error, Each starts no more calls, but still passes on the outcomes of those in
-// flight. It returns the first error. The progress display shows the argument step, such as "planning".
+// Each runs the function call for each item, and passes the outcomes to the function use, in the order of the items. With many
+// items, several calls are in flight. After either function has returned an error, Each starts no more calls, but still passes on
+// the outcomes of the calls in flight. It returns the first error. The argument step is the label of the progress display, such
+// as "planning".
 func Each[Item, Result any](step string, items []Item, call func(Item) (Result, error), use func(Item, Result, error) error) error {
 	progress := NewProgress()
 	defer progress.Clear()

@@ -8,7 +8,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// PercentEncoded is the flag that shell.Command adds to a command whose values it has encoded.
+// PercentEncoded is the flag --percent-encoded, which says that the values on the command line are encoded as in a URL.
+// shell.Command adds this flag when it has to encode the values of a kcoord command.
 type PercentEncoded bool
 
 // AfterApply decodes the percent-encoded values on the command line. It runs after parsing, so a decoded value cannot be mistaken

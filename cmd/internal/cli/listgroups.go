@@ -29,7 +29,7 @@ func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, opt
 		if err != nil {
 			return nil, err
 		}
-		page.Groups, page.LagAgeMs = append(all.Groups, page.Groups...), all.LagAgeMs // keep the first page's LagAgeMs, because that page has the oldest lag
+		page.Groups, page.LagAgeMs = append(all.Groups, page.Groups...), all.LagAgeMs // keep the first page's LagAgeMs, because the lag on that page was computed first
 		page.EndsUnknown, page.OffsetsUnknown = cmp.Or(all.EndsUnknown, page.EndsUnknown), cmp.Or(all.OffsetsUnknown, page.OffsetsUnknown)
 		all = page
 	}

@@ -65,7 +65,7 @@ func ChangeEach[Item groupRequest](ctx context.Context, step string, items []Ite
 }
 
 // JoinMany is like JoinErrors, for a list with one error per group. If there are many errors, it shows their number and only the
-// first one. The summary is a text like "cannot be deleted".
+// first error. The argument summary is the text after the number, such as "cannot be deleted" in "12 groups cannot be deleted".
 func JoinMany(errs []error, summary string) error {
 	const mostJoined = 3
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })

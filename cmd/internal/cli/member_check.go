@@ -5,7 +5,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 )
 
-// FormatCheck says in a few words what happens to the group's next commit if that commit names no member.
+// FormatCheck says in a few words what happens to a group's next transactional offset commit if that commit has no member id.
 func FormatCheck(c *adminpb.MemberCheck) string {
 	isAtBroker, isRefused := c.GetOutcome() == admin.OwnerBroker, c.GetOutcome() == "refused"
 	switch {

@@ -14,7 +14,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/suggest"
 )
 
-// A suggestion is optional, so it must not hold up a command.
+// These limits keep the search for similar names short. A suggestion for a misspelt name is optional, so it must not hold up a
+// command.
 const (
 	suggestionTimeout = 5 * time.Second
 	maxSuggestions    = 3

@@ -32,7 +32,7 @@ func (a *AdminFlags) PrintData(m proto.Message) error {
 // to WriteData. But writeYAML encodes long lists in parts, because their whole tree would take gigabytes.
 func writeYAML(w io.Writer, m protoreflect.Message) error {
 	const part = 500
-	header := 0 // lines to skip: the start of the document, and the key of a list that continues
+	header := 0 // how many leading lines write drops: the document's start, and also the key if a list continues
 	write := func(f protoreflect.FieldDescriptor, value *yaml.Node) error {
 		var b bytes.Buffer
 		if err := WriteData(&b, "yaml", &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{yamltext.Node(string(f.Name())), value}}); err != nil {
@@ -177,7 +177,8 @@ func writeJSON(b *bytes.Buffer, n *yaml.Node) {
 	}
 }
 
-// PrintResult prints the struct data if the output format is JSON or YAML. For any other format, it prints text.
+// PrintResult encodes and prints the argument data if the output format is JSON or YAML. For any other format, it prints the
+// argument text.
 func PrintResult(w io.Writer, output string, data any, text string) error {
 	if a := (AdminFlags{Output: output}); !a.IsData() {
 		_, err := io.WriteString(w, text)

@@ -41,8 +41,8 @@ func IsHidden(reason string) bool {
 	return strings.Contains(reason, kerr.TransactionalIDAuthorizationFailed.Message)
 }
 
-// FormatOwner formats the owner of a group or transactional id, or its future owner while it is moving. An empty owner means
-// kcoord, because a release that reports no owner coordinates everything itself.
+// FormatOwner formats the owner of a group or transactional id. During a move, it shows the future owner. It formats an empty
+// owner as kcoord: a kcoord release that reports no owners coordinates everything itself.
 func FormatOwner(owner, movingTo string) string {
 	if movingTo != "" {
 		return "moving to " + movingTo

@@ -95,9 +95,9 @@ func ApplySaved(ctx context.Context, a *AdminFlags, f *ChangeFlags, plan *adminp
 	return applyChecked(ctx, a, f, plan)
 }
 
-// Check calls CheckOffsets. If a read-only API refuses to check the plan because of its size, Check returns no error, because
-// ApplyOffsets makes the same checks later. In that case the response warns that the plan was not checked, but only if the
-// argument warns is set.
+// Check calls CheckOffsets. A read-only API may refuse that call because the plan is too large. Check then returns no error,
+// because ApplyOffsets makes the same checks later. If the argument warns is set, Check returns a response with a warning that
+// the plan was not checked.
 func (a API) Check(ctx context.Context, req *adminpb.CheckOffsetsRequest, warns bool) (*adminpb.CheckOffsetsResponse, error) {
 	if proto.Size(req) > admin.MaxMessage {
 		return nil, usererror.Errorf("the plan for group %q is larger than %d MiB: change fewer topics or partitions at a time", req.GetPlan().GetGroup(), admin.MaxMessage>>20)
@@ -221,7 +221,7 @@ func describeOutcome(err error) string {
 	return "failed too: " + status.Convert(err).Message()
 }
 
-// mayBeApplied reports whether an error of ApplyOffsets leaves its outcome open.
+// mayBeApplied reports whether kcoord may have applied a plan, even though ApplyOffsets has returned err.
 func mayBeApplied(err error) bool {
 	s, isFromCall := status.FromError(err)
 	return isFromCall && slices.Contains([]codes.Code{codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.Unavailable, codes.Internal, codes.Unknown}, s.Code())

@@ -11,7 +11,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// FactLine returns one line of a description.
+// FactLine returns an indented line with a name and its formatted value. The values of consecutive lines are aligned.
 func FactLine(name, format string, args ...any) string {
 	return fmt.Sprintf("  %-18s %s\n", name, table.Plain(fmt.Sprintf(format, args...)))
 }

@@ -103,7 +103,7 @@ type FolderFlags struct {
 // LoadWith is StorageFlags.Load with the value of --config.
 func (f *FolderFlags) LoadWith(configFile string) (config.Config, error) {
 	flags := ServerFlags{Data: f.Data, Properties: f.Properties, Config: configFile, Set: f.Set}
-	c, err := flags.LoadForStart() // be as tolerant as a start, because a pod runs kcoord storage format before each start
+	c, err := flags.LoadForStart() // tolerate the same errors as a starting node, because a pod runs `kcoord storage format` before each start
 	PrintWarnings(c.Warnings)
 	if err == nil && c.Data == "" {
 		err = usererror.Errorf("set the data folder with --data DIR")

@@ -111,7 +111,8 @@ func (c *checker) fetchOffsetsTopic() error {
 	}
 }
 
-// polls adds a warning if kcoord serve must poll the broker's groups, because its account may not read __consumer_offsets.
+// polls adds a warning if kcoord's account at the brokers may not read __consumer_offsets. In that case kcoord serve must poll
+// the broker's groups.
 func (c *checker) polls(context.Context) {
 	if c.config.WatchesBroker && errors.Is(c.fetchOffsetsTopic(), kerr.TopicAuthorizationFailed) {
 		c.add(Warn, "kcoord's account may not read %s. So kcoord polls the groups that the broker owns, and their history is sampled.", offsetsTopic)

@@ -111,9 +111,9 @@ func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverag
 	}
 }
 
-// anyVersion lets the test requests of package access work with Kafka 2.8, which closes the connection after a request that it
-// does not know. So anyVersion never sends a version that the broker lacks. It replaces such an OffsetFetch with requests of
-// version 2. For any other such request, it returns cluster.ErrUnsupported.
+// anyVersion lets the requests with which package access tests rights work with Kafka 2.8. That broker closes the connection
+// after a request that it does not know. So anyVersion never sends a request version that the broker lacks. If an OffsetFetch is
+// too new, anyVersion replaces it with requests of version 2. If any other request is too new, it returns cluster.ErrUnsupported.
 type anyVersion struct{ *upstream.Conn }
 
 func (b anyVersion) Ask(req kmsg.Request) (kmsg.Response, error) {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	losslessVersion  = "4.1-IV1" // can read all stored records, but a downgrade to it crosses incompatible versions
+	losslessVersion  = "4.1-IV1" // can read all stored records; a downgrade to it is still refused, because later versions are not backward compatible
 	olderVersion     = "3.3-IV3" // cannot read records with tagged fields
 	downgradedOffset = 42
 
@@ -136,7 +136,8 @@ func (p *downgradePart) restore(ctx context.Context) error {
 	return p.showState(ctx, p.newest, newestOffsetRecord)
 }
 
-// downgrade calls Downgrade, and returns the last progress of the rewrite.
+// downgrade calls Downgrade of the admin API, which may rewrite stored records. It returns the last progress report about that
+// rewrite.
 func (p *downgradePart) downgrade(ctx context.Context, version string, force bool) (*adminpb.Rewrite, error) {
 	stream, err := adminpb.NewVersionsClient(p.server.api).Downgrade(ctx, &adminpb.DowngradeRequest{To: version, Force: force})
 	if err != nil {

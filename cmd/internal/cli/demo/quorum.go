@@ -143,7 +143,7 @@ func (p *quorumPart) transfer(ctx context.Context) error {
 		if err := c.expectOffset(ctx, offsetAfterKill); err != nil {
 			return err
 		}
-		if c.addresses[0] == n.Kafka { // retry if another node has answered: that node has won an election since the transfer
+		if c.addresses[0] == n.Kafka { // check that n has answered; otherwise another node has won an election since n was made the leader, so retry
 			p.detail("Node %d answers with offset %d, which it got from the other nodes.", n.id, offsetAfterKill)
 			return nil
 		}

@@ -17,7 +17,7 @@ const (
 	committedOffset = 42
 	completeCommit  = 4 // the TransactionStatus of a committed transaction
 
-	// These values make up records that a future release of Kafka might write.
+	// The demo uses these values to build records that a future release of Kafka might write.
 	futureOffset = 43
 	futureTag    = 99
 	futureType   = 999
@@ -169,7 +169,8 @@ func (p *recordsPart) expectUnknownType(log storage.Log) error {
 	return err
 }
 
-// load starts kcoord, checks that it serves the group with its member and an offset, and returns its records.
+// load starts kcoord, and checks that the demo's group still has its member and the given offset. It returns the stored records
+// of the group, the offset and the transaction.
 func (p *recordsPart) load(ctx context.Context, offset int64) (threeRecords, error) {
 	if err := p.start(ctx); err != nil {
 		return threeRecords{}, err

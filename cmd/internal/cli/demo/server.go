@@ -101,8 +101,8 @@ func environment() []string {
 	})
 }
 
-// startBroker starts a broker inside the demo's own process, and returns its address. The broker has the node id 0, and the
-// demo's topic already exists on it.
+// startBroker starts a broker inside the demo's own process, and returns its address. The broker has the node id 0, and starts
+// with the demo's topic.
 func (d *demo) startBroker() (string, error) {
 	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic), kfake.GroupMaxSessionTimeout(timeoutMillis*time.Millisecond))
 	if err != nil {
@@ -112,7 +112,8 @@ func (d *demo) startBroker() (string, error) {
 	return broker.ListenAddrs()[0], nil
 }
 
-// dev is a kcoord with its embedded broker, and a client that follows it through restarts.
+// dev holds a `kcoord dev` process, which has an embedded broker, and a client. After each restart, the client gets the new
+// address of the process.
 type dev struct {
 	*demo
 	server *server

@@ -131,7 +131,7 @@ func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) 
 	}
 	repeated := "up to " + table.Count(records, "record")
 	skipped := repeated
-	if c.ToLatest || c.ToDatetime != "" { // with these flags, even --go-back can skip refused records, so the count may be too low
+	if c.ToLatest || c.ToDatetime != "" { // with these flags, even the plan can skip refused records, so the plan does not tell how many --keep skips
 		skipped = "the refused records"
 	}
 	note := "\nAnother commit may have passed the refused records. kcoord cannot tell whether the application has processed them.\n" +

@@ -88,7 +88,7 @@ func warnOfHistory(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.Des
 	}
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: groups[i].GetGroup(), Kinds: []string{"progress"}, Limit: 1})
-		if isExact := err == nil && len(resp.GetWarnings()) == 0; !isExact { // an error need not stop the command, because the deletion has its own checks
+		if isExact := err == nil && len(resp.GetWarnings()) == 0; !isExact { // after an error, only warn: the request that deletes the groups makes its own checks
 			cli.PrintWarnings([]string{"a restore may be incomplete: unless kcoord reads __consumer_offsets, it cannot save offsets that an ACL hides from its account"})
 		}
 		return nil
@@ -105,7 +105,7 @@ func (d *deleteCommand) describe(ctx context.Context, a *cli.AdminFlags) (*admin
 		var resp *adminpb.DescribeGroupsResponse
 		err := a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 			resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true})
-			if slices.ContainsFunc(resp.GetGroups(), isMissing) { // a missing group may still have refused commits, which a deletion clears
+			if slices.ContainsFunc(resp.GetGroups(), isMissing) { // ask again with findings: kcoord may have a record of refused commits even for a missing group, and a deletion clears it
 				resp, err = api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: groups, Offsets: true, Broker: true, Findings: true})
 			}
 			return err

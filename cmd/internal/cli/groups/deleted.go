@@ -19,8 +19,8 @@ func findDeletion(ctx context.Context, api cli.API, g *adminpb.DescribedGroup) *
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
-	// Look for a give-back too. If it is the latest of these events, the group was last at the broker, and an earlier deletion in
-	// kcoord does not explain why the group is missing now.
+	// Also look for the event "given-back", which records a move of the group to the broker. If that move is the latest of these
+	// events, the group was last at the broker. An earlier deletion in kcoord then does not explain why the group is missing now.
 	resp, _ := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{
 		Group: g.GetGroup(), Kinds: []string{"group-deleted", "group-expired", "given-back"}, Limit: 1,
 	})

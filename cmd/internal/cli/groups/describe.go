@@ -118,7 +118,7 @@ func groupError(g *adminpb.DescribedGroup) error {
 	switch {
 	case g.GetErrorCode() == 0:
 		return nil
-	case g.GetAtBroker() && g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code): // this code only means that kcoord has not asked the broker
+	case g.GetAtBroker() && g.GetErrorCode() == int32(kerr.GroupIDNotFound.Code): // here GroupIDNotFound does not mean that the group is missing, only that kcoord has not asked the broker
 		return usererror.Mark(errors.New(admin.AtBroker(g.GetGroup(), false)))
 	case g.GetAtBroker():
 		return fmt.Errorf("the broker owns group %q, and %s", g.GetGroup(), g.GetError())
@@ -165,7 +165,8 @@ func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
 	return nil
 }
 
-// formatDetails describes a group's subscriptions, its latest commit and rebalance, and the members that hold it up.
+// formatDetails describes a group's subscriptions, its latest commit, its latest rebalance, and the members that hold up a
+// running rebalance.
 func formatDetails(g *adminpb.DescribedGroup, now time.Time) string {
 	text := formatSubscriptions(g)
 	if isConsumerGroup(g) && len(g.GetMembers()) > 0 && g.GetState() != "Stable" {

@@ -19,7 +19,8 @@ type dismissCommand struct {
 	cli.ChangeFlags
 }
 
-// Run shows the accidents, and ends their findings.
+// Run shows the accidents of the selected groups, such as an offset reset by another tool. It then dismisses them, so that kcoord
+// no longer reports them as problems.
 func (d *dismissCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if (len(d.Groups) > 0) == (len(d.Pattern) > 0 || d.AllGroups) {
 		return usererror.Errorf("either name the groups, or select them with --pattern or --all-groups")

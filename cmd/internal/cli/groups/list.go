@@ -31,12 +31,12 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if err != nil {
 			return err
 		}
-		resp.Judged = nil // the output does not need this field
+		resp.Judged = nil // omit this field from the JSON and YAML output
 		if !l.WantsKcoord() {
 			resp.Groups = nil
 		}
-		// An empty list tells an operator that it is safe to remove kcoord. But deleted groups that still have a copy at the
-		// broker would then come back. So look for them too.
+		// An operator takes an empty list to mean that it is safe to remove kcoord. But if the broker still has a copy of a
+		// deleted group, that group would come back after the removal. So look for such groups too.
 		if !l.WantsBroker() && len(resp.Groups)+len(l.State)+len(l.Type) == 0 {
 			all, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: l.Pattern, Broker: true})
 			if err != nil {
@@ -90,7 +90,8 @@ func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroups
 	return nil
 }
 
-// warnOfCopies warns of deleted groups that still have a copy at the broker. They would come back if kcoord were removed.
+// warnOfCopies warns of groups that kcoord has deleted, but whose offsets still have a copy at the broker. These groups would
+// come back if kcoord were removed.
 func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	if deleted := resp.GetDeletedGroups(); len(deleted) > 0 {
 		fmt.Fprintf(os.Stderr, "Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'\n",

@@ -50,8 +50,8 @@ func (m memberCheckCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 // maxStepsPerKind keeps the notes short if many groups have the same result.
 const maxStepsPerKind = 5
 
-// memberCheckNotes returns the next steps for each group, and a note on what the list leaves out. It never prints one group's
-// steps in place of another's, because a missing step can make consumers skip records.
+// memberCheckNotes returns the next steps for each group, and a note on what the list of groups leaves out. Groups never share a
+// list of steps: one group may need a step that another does not, and without that step its consumers can skip records.
 func memberCheckNotes(resp *adminpb.ListMemberChecksResponse, width int) string {
 	var text strings.Builder
 	var omitted int64

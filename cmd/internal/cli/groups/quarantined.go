@@ -9,7 +9,7 @@ import (
 
 type quarantinedCommand struct{}
 
-// Run lists the groups in quarantine.
+// Run lists the groups that kcoord has put in quarantine because they have an unreadable record.
 func (quarantinedCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListQuarantined(ctx, &adminpb.ListQuarantinedRequest{})

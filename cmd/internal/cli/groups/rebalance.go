@@ -10,8 +10,8 @@ import (
 
 func isRunning(r *adminpb.Rebalance) bool { return r != nil && r.DurationMs == nil }
 
-// formatRebalance describes a rebalance that is running or has ended, with a line for each property. The broker
-// does not store durations.
+// formatRebalance describes a rebalance that is running or has ended, with a line for each property. The duration may be missing
+// if the broker owns the group, because the broker does not store durations.
 func formatRebalance(r *adminpb.Rebalance, isAtBroker bool) string {
 	var text string
 	line := func(name, value string) { text += property(name, value) }

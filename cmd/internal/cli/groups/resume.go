@@ -12,8 +12,9 @@ import (
 
 type resumeCommand struct{ moves.Flags }
 
-// Run shows the matching groups whose clients have bypassed kcoord, and lets kcoord overwrite their offsets at the broker again.
-// If the mirror is off, kcoord cannot detect a bypass, so Run selects all matching groups.
+// Run shows the matching groups whose clients have bypassed kcoord. Then it lets kcoord resume the mirror for these groups, which
+// overwrites their offsets at the broker with kcoord's. If mirroring is turned off, kcoord cannot detect a bypass, so Run selects
+// all matching groups.
 func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	selector, err := cli.NewSelector(r.Patterns)
 	if err != nil {

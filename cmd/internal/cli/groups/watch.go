@@ -83,8 +83,8 @@ func (s *watchStream) receive(ctx context.Context) (g *adminpb.DescribedGroup, e
 	}
 }
 
-// isSameState reports whether two descriptions of a group are equal apart from the field Rebalance. It ignores that field,
-// because a new leader reads it from the history.
+// isSameState reports whether two descriptions of a group are equal apart from the field Rebalance. That field can differ after a
+// failover, because the new leader rebuilds it from the group's history.
 func isSameState(a, b *adminpb.DescribedGroup) bool {
 	if b == nil {
 		return false
@@ -141,11 +141,12 @@ func printChanges(a *cli.AdminFlags, changes *groupChanges, receive func() (*adm
 type groupChanges struct {
 	latest  *adminpb.DescribedGroup
 	settled *adminpb.DescribedGroup // the latest description outside a rebalance; if there is none yet, the first description
-	// reported is the time at which the last reported member began to hold up the rebalance, in milliseconds since 1970.
+	// reported prevents repeated reports about members that hold up a rebalance. It is the time at which the most recently
+	// reported member began to do so, in milliseconds since 1970.
 	reported int64
 
-	// recall reads the latest rebalances since the given time from the history. The field is nil if past rebalances are not
-	// needed.
+	// recall reads rebalances from the group's history. It returns the latest ones since the given time. recall is nil if past
+	// rebalances are not needed.
 	recall func(since int64, limit int32) []*adminpb.GroupEvent
 	past   int32 // the number of rebalances to print before the first description
 }
@@ -153,8 +154,8 @@ type groupChanges struct {
 // maxPast limits the rebalances that are read from the history at once.
 const maxPast = 1000
 
-// missed returns paragraphs about the rebalances before the description g that the command has not shown. They happened before
-// the command started, during a failover, or in quick succession.
+// missed returns a paragraph for each rebalance that the command has not shown, and that is older than the group description g.
+// The command misses rebalances that happen before it starts, during a failover, or in quick succession.
 func (c *groupChanges) missed(g *adminpb.DescribedGroup) (text string) {
 	limit := int32(maxPast)
 	if c.latest == nil {
@@ -203,7 +204,7 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	}
 	switch r := g.GetRebalance(); {
 	case before == nil:
-		c.stuck(now) // only marks the stuck members as reported, because formatDetails names them
+		c.stuck(now) // mark the stuck members as reported, but drop the returned text, because formatDetails names them below
 		return fmt.Sprintf("%s  %s: %s\n%s", cli.FormatTime(now.UnixMilli()), table.Plain(g.GetGroup()), formatState(g), formatDetails(g, now))
 	case isRunning(r) && isRunning(before.GetRebalance()) && !proto.Equal(r, before.GetRebalance()):
 		interrupted := before.GetRebalance()
@@ -222,8 +223,8 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	return fmt.Sprintf("%s  %s\n%s", cli.FormatTime(now.UnixMilli()), formatState(g), changes)
 }
 
-// isSameRebalance reports whether two descriptions have the same finished rebalance. After a failover, the rebalance is read from
-// the history, and its times may differ by a millisecond.
+// isSameRebalance reports whether two descriptions of a group show the same finished rebalance. It allows the start times to
+// differ by a millisecond. That can happen after a failover, because the new leader reads the rebalance from the group's history.
 func isSameRebalance(a, b *adminpb.DescribedGroup) bool {
 	x, y := a.GetRebalance(), b.GetRebalance()
 	return a.GetGeneration() == b.GetGeneration() && !isRunning(y) && x.GetCause() == y.GetCause() && max(x.GetBeganMs()-y.GetBeganMs(), y.GetBeganMs()-x.GetBeganMs()) <= 1

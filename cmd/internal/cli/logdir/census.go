@@ -15,9 +15,9 @@ const (
 	fewNames, manyNames = 5, 12
 )
 
-// Census finds out how many partitions a coordinator's topic has, which the folders do not store. The partition of a group or
-// transactional id is its hash modulo the number of partitions. So that number divides the difference between each hash and its
-// partition. The zero value is ready for use.
+// Census finds out how many partitions a coordinator's topic has, because the log folders do not store that number. A group or
+// transactional id is stored in partition p = hash % n, where n is the number of partitions. So n divides hash-p for every id,
+// and Census takes the greatest common divisor of these differences. The zero value is ready for use.
 type Census struct {
 	divisor int      // the greatest common divisor of the differences between hash and partition
 	names   []string // the distinct ids seen so far, at most manyNames

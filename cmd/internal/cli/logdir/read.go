@@ -77,7 +77,7 @@ type segmentReader struct {
 	segment Segment
 	isLast  bool
 	next    int64 // the lowest offset that the next batch may have
-	end     int64 // the result of dataEnd; -1 until the first damage
+	end     int64 // the position after the file's last nonzero byte; -1 until the reader finds the first damage
 
 	position  int64 // the file position of the current batch or damage
 	checksums func(position int64, head []byte) (bool, error)
@@ -142,7 +142,8 @@ func (s *segmentReader) sizeAt(position int64) (size int64, problem string) {
 	}
 }
 
-// hasValidChecksum verifies a batch whose size may be wrong. Its cost does not depend on that size.
+// hasValidChecksum verifies the checksum of a batch. Damage may have made the batch's size huge, so the cost of a call does not
+// grow with that size.
 func (s *segmentReader) hasValidChecksum(position, size int64) bool {
 	if size <= smallSize {
 		data := s.at(position, size)

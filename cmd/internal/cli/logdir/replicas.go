@@ -31,8 +31,9 @@ type epochStart struct {
 	offset int64
 }
 
-// lacksRecordsOf reports whether the other replica has records that this replica has lost. That is so if this replica is shorter,
-// or if it has a later leader epoch that begins before the other replica ends.
+// lacksRecordsOf reports whether the other replica has records that this replica has lost. That is so in two cases. Either this
+// replica is shorter. Or it has a leader epoch that is newer than the other replica's last batch, and that epoch begins before
+// the other replica ends.
 func (e End) lacksRecordsOf(other End) bool {
 	return !other.isEmpty && (e.Offset < other.Offset || slices.ContainsFunc(e.epochs, func(s epochStart) bool {
 		return other.batchEpoch >= 0 && s.epoch > other.batchEpoch && s.offset < other.Offset
@@ -81,7 +82,8 @@ func (r *Reader) Replicas(ctx context.Context, logs []Log, topic string) ([]Part
 		p := &partitions[len(partitions)-1]
 		*p = append(*p, Replica{l, end})
 		slices.SortStableFunc(*p, func(a, b Replica) int {
-			// An empty replica can have the latest leader epoch, if its broker lost its disk and then became the leader.
+			// Sort empty replicas last, whatever their leader epoch. An empty replica can have the latest epoch, if its broker
+			// lost its disk and then became the leader.
 			switch {
 			case a.End.isEmpty && !b.End.isEmpty:
 				return 1
@@ -180,7 +182,8 @@ func (r *Reader) end(ctx context.Context, l Log) (End, error) {
 	return end, nil
 }
 
-// endOf returns the end of a segment's last valid batch. Damage is reported when the replica is read.
+// endOf returns the end of a segment's last valid batch. It does not report damage to r.OnDamage, because a later read of the
+// whole replica does that.
 func (r *Reader) endOf(ctx context.Context, s Segment) (End, error) {
 	end := End{LeaderEpoch: -1, Offset: s.Base}
 	quiet := Reader{OnRead: r.OnRead, OnDamage: func(d Damage) error {

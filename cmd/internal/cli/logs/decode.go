@@ -41,7 +41,7 @@ type decoded struct {
 
 func (d *decoder) decode(b *logdir.Batch, r *recordbatch.Record) {
 	d.decoded = decoded{isControl: b.Attributes&recordbatch.Control != 0}
-	d.txn, _ = b.Txn(r) // ignore the error, because KRaft's logs have control records that are not markers
+	d.txn, _ = b.Txn(r) // ignore the error: it occurs for control records that are not transaction markers, and KRaft's logs have such records
 	topic := d.topic
 	if topic == "" {
 		topic = topicOf(r.Key)

@@ -21,10 +21,10 @@ type lines struct {
 
 	file       string
 	position   int64
-	prefix     []byte // the cached start of each JSON line about the batch at file and position
+	prefix     []byte // the cached start of each JSON line about one batch; the fields file and position identify that batch
 	prefixSize int    // the length of the part of prefix that names the file
 	millis     int64
-	time       []byte // millis as text
+	time       []byte // the timestamp in the field millis, formatted as text
 }
 
 // field begins a field that is not the first of its line.

@@ -16,7 +16,7 @@ type Command struct {
 	Verify verifyCommand `cmd:"" help:"Check the batches and records in a broker's folders or segments."`
 }
 
-// logFlags are the flags that both commands have.
+// logFlags are the flags that kcoord log dump and kcoord log verify have in common.
 type logFlags struct {
 	Paths           []string `arg:"" name:"path" sep:"none" help:"A segment, a partition's folder, or a folder that contains such folders."`
 	Group           []string `sep:"none" placeholder:"GROUP" help:"Only the records of this group. May be repeated."`

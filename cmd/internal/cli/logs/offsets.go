@@ -9,8 +9,8 @@ import (
 )
 
 // Most records are offset commits, and the records of one commit differ only in their partition, offset and leader epoch. So the
-// types in this file cache the other fields of the previous record, decoded and as JSON. They call the full codecs only for a
-// record that differs in other fields too.
+// types in this file cache all other fields of the previous record, both decoded and as JSON. They call the full codecs only if a
+// record does not match the cache.
 
 type offsetKey struct {
 	groupmeta.OffsetCommitKey

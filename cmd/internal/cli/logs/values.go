@@ -50,9 +50,9 @@ func (d *decoded) appendValue(dst []byte) []byte {
 	return dst
 }
 
-// replaceField finds the next JSON field with this name after the position from, and replaces its number or base64 string with
-// value. It replaces nothing if value is nil. It also returns the end of the field. No text inside a string can be mistaken for
-// the name, because quotes are escaped there.
+// replaceField finds the next JSON field with the given name, starting at the position from. It replaces the field's number or
+// base64 string with value, unless value is nil. It returns the text, and the position of the field's end. The search cannot
+// match inside a JSON string, because it includes the quotes around the name, and a string has only escaped quotes.
 func replaceField(text []byte, from int, name string, value []byte) ([]byte, int) {
 	label := `,"` + name + `":`
 	start := from + bytes.Index(text[from:], []byte(label)) + len(label)

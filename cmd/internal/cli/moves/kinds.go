@@ -52,7 +52,8 @@ func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []stri
 	for _, x := range slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions()) {
 		names = append(names, x.GetTransactionalId())
 	}
-	// An account that has rights on only some transactional ids can still move those, so hidden ids cause only a warning.
+	// The broker hides the transactional ids that kcoord's account may not describe. kcoord can still move the visible ids, so
+	// only warn of the hidden ones.
 	if reason := resp.GetBrokerUnknown(); cli.IsHidden(reason) {
 		cli.PrintWarnings([]string{"the list of the broker's transactional ids may be incomplete: " + reason})
 		return names, "", err

@@ -206,8 +206,8 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	progress := cli.NewProgress()
 	defer progress.Clear()
 	progress.Begin("planning", int64(len(names)))
-	// Send the request even if no group or id has matched. The response then shows only whether kcoord is able to change owners
-	// at all.
+	// Send the request even if no group or id has matched. If kcoord cannot change owners at all, the user then gets that error,
+	// and not the error that nothing has matched.
 	plan, err := receive(ctx, api.PlanMoves, m.kind.request(m.to, names), func(done int, _ *adminpb.MoveReport) {
 		progress.Add(int64(done) - progress.Done)
 	})

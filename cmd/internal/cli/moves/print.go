@@ -58,7 +58,8 @@ func (m *move) printPlan(plan []*adminpb.MoveReport) error {
 	return nil
 }
 
-// formatReport describes a step or the result of a move in one line.
+// formatReport returns one line about the move of a group or transactional id. The line describes the move's progress or its
+// result.
 func (m *move) formatReport(r *adminpb.MoveReport) string {
 	text := r.GetDetail()
 	switch {

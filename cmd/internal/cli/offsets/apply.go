@@ -30,7 +30,8 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return cli.ApplySaved(ctx, a, &f.ChangeFlags, plan)
 }
 
-// markOwner marks a plan for the broker if the broker owns the group now. Otherwise kcoord would treat the plan as an import.
+// markOwner sets plan.AtBroker if the broker owns the group now. Without that field, kcoord would treat the plan as an import
+// into kcoord.
 func markOwner(ctx context.Context, a *cli.AdminFlags, plan *adminpb.OffsetsPlan) error {
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{plan.GetGroup()}})

@@ -36,10 +36,10 @@ type brokerClient struct {
 	kcoord       *adminpb.DescribeNodeResponse // the kcoord that offsets are copied from or to
 	singleBroker bool                          // the cluster has only this broker
 	cluster      *cluster.Client
-	leaders      []kmsg.MetadataResponseTopicPartition // the leaders of __consumer_offsets, as the broker at address first reported them
+	leaders      []kmsg.MetadataResponseTopicPartition // the leaders of __consumer_offsets, from the first report of the broker that the field address names
 }
 
-// connectBroker connects to the broker behind a kcoord.
+// connectBroker connects directly to a broker, and bypasses the kcoord in front of that broker.
 func connectBroker(ctx context.Context, addresses, commandConfig string, kcoord *adminpb.DescribeNodeResponse) (*brokerClient, error) {
 	brokers, err := cli.ReadBrokers(addresses, commandConfig)
 	if err != nil {
@@ -75,12 +75,12 @@ func (s sender) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Re
 	return s.client.Broker(int(node)).RetriableRequest(ctx, req)
 }
 
-// checked calls the function read, which reads the given groups, or all groups if none are given. It fails if a former
-// coordinator may have answered. That can happen because the client finds the coordinators through the broker at b.address, and
-// then caches them.
+// checked calls the function read, and fails if a former coordinator may have answered that read. This can happen because the
+// client asks the broker at b.address for the coordinators, and then caches them. The argument groups lists the groups that the
+// function reads. An empty list means all groups.
 //
-// Before the first read, checked records the leader epochs of __consumer_offsets that this broker reports. After each read, it
-// fails if any broker reports a higher epoch for the groups' partitions.
+// Before the first read, checked records the leader epochs of __consumer_offsets that the broker at b.address reports. After each
+// read, it fails if any broker reports a higher epoch for the groups' partitions.
 func (b *brokerClient) checked(ctx context.Context, read func() error, groups ...string) error {
 	if b.singleBroker {
 		return read()
@@ -94,7 +94,7 @@ func (b *brokerClient) checked(ctx context.Context, read func() error, groups ..
 	newest, _, err := b.cluster.Topic(ctx, txn.OffsetsTopic)
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil // skip the check: without the right to describe topics an import fails anyway, and a former coordinator refuses an export
+		return nil // skip the epoch check: an import fails anyway without the right to describe topics, and an export cannot commit at a former coordinator
 	case err != nil:
 		return fmt.Errorf("cannot find the coordinators on %s: %s; try again", b.address, check.ShortError(err))
 	}
@@ -200,7 +200,7 @@ func (b *brokerClient) awaitCoordinator(ctx context.Context) error {
 		return fmt.Errorf("cannot list the partitions of %s on %s: %s", topic, b.address, check.ShortError(err))
 	}
 	partitions := len(m.Topics[topic].Partitions)
-	var probes []string // one group id for each partition
+	var probes []string // made-up group ids, one that hashes to each partition
 	for i, found := 0, map[int]bool{}; len(found) < partitions; i++ {
 		id := fmt.Sprint("kcoord-looks-for-partition-", i)
 		if p := int(coordinator.ShardOf(id, partitions)); !found[p] {
@@ -271,7 +271,7 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 		if b.hasOnlyMirrorMember(ctx, plan.GetGroup()) {
 			_, _ = cluster.MirrorHeartbeat(plan.GetGroup(), cluster.LeaveEpoch).RequestWith(ctx, b.raw) // if this leave request fails, the commit below fails too
 		}
-		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets) // retry in any case, because the mirror's member may have left by itself
+		err = b.CommitAllOffsets(ctx, plan.GetGroup(), offsets) // retry in any case: the member that kcoord adds for copying offsets may have left the group by itself
 	}
 	if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return cli.Refuse(fmt.Errorf("%s refused the offsets of group %q: use --command-config with a user that has Read on the group and its topics", b.address, plan.GetGroup()))
@@ -282,8 +282,9 @@ func (b *brokerClient) commit(ctx context.Context, plan *adminpb.OffsetsPlan) er
 	return nil
 }
 
-// hasOnlyMirrorMember reports whether a group at the broker has exactly one member: the one that kcoord has added for copying
-// offsets there. It returns false if it cannot tell. Such a group is not in use, so an export removes that member.
+// hasOnlyMirrorMember reports whether the only member of a group at the broker is the member that kcoord has added in order to
+// copy offsets there. In that case no client uses the group, so an export removes kcoord's member. hasOnlyMirrorMember returns
+// false if it cannot tell.
 func (b *brokerClient) hasOnlyMirrorMember(ctx context.Context, group string) bool {
 	p, err := cluster.PresenceOf(ctx, b.raw, group, cluster.Query{Depth: cluster.ConsumerMembers})
 	return err == nil && p.HasMirrorMember() && !p.HasClients()

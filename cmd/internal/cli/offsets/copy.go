@@ -51,7 +51,8 @@ type importCommand struct {
 	Partitions  int  `placeholder:"N" help:"If --from names folders: the cluster's offsets.topic.num.partitions (default: derived from the groups' names)."`
 }
 
-// errImportToWatch refuses an import into kcoord watch. It has the same gRPC code as the server's own refusal of such a plan.
+// errImportToWatch refuses an import if the server runs as `kcoord watch`. It has the gRPC code with which the server itself
+// would refuse the import.
 var errImportToWatch = status.Error(codes.FailedPrecondition, "kcoord watch coordinates nothing, so it cannot import offsets: to import them, run kcoord serve")
 
 // Run copies offsets from the broker's own coordinator to kcoord.
@@ -112,7 +113,7 @@ func (i *importCommand) checkVisible(b *brokerClient) error {
 	mayBeDenied := false
 	for _, scope := range scopes {
 		switch c, err := check.Cover(b.conn, scope); {
-		case err != nil && b.conn.Serves(kmsg.DescribeTransactions): // only a newer broker's error counts, because older brokers lack the test requests
+		case err != nil && b.conn.Serves(kmsg.DescribeTransactions): // fail only on a newer broker; an older one lacks the requests with which Cover tests the rights
 			return fmt.Errorf("cannot tell whether %s would hide some offsets: %s; try again", b.address, check.ShortError(err))
 		case err != nil:
 		case !c.HasDefault:
@@ -213,7 +214,7 @@ func (f *copyFlags) execute(ctx context.Context, a *cli.AdminFlags, copies []gro
 	if err := dropImpossible(copies); err != nil {
 		errs = append(errs, err)
 	}
-	if target != nil && !f.Yes { // with --yes, the copy itself reports these errors, and a group that fails does not affect the others
+	if target != nil && !f.Yes { // with --yes, skip this check: the copy itself reports the same errors, and one failing group does not affect the others
 		errs = append(errs, target.check(ctx, a, copies)...)
 	}
 	offsets, groups := countChanges(copies)

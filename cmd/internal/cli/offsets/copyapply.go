@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// groupsAtOnce is the number of groups that are copied concurrently, so that they share the disk syncs of the target.
+	// groupsAtOnce is the number of groups that are copied concurrently. The receiving kcoord or broker can then make several
+	// groups durable with one disk sync.
 	groupsAtOnce = 64
 	// changesAtOnce limits the offset changes that are in flight at once. That bounds the memory that the target of the copy
 	// needs, and the duration of each call.
 	changesAtOnce = 50_000
-	// maxUnavailable is the number of unavailable groups after which a copy gives up, because its target seems to be gone. A
-	// single group can also be unavailable while the target works.
+	// maxUnavailable is how many groups must fail with the gRPC code Unavailable before a copy gives up, because the receiving
+	// server seems to be gone. One failure is not enough, because a single group can be unavailable while the server works.
 	maxUnavailable = 100
 )
 
@@ -41,7 +42,7 @@ func applyCopies(ctx context.Context, a *cli.AdminFlags, stage string, copies []
 	inFlight := semaphore.NewWeighted(changesAtOnce)
 	for i, c := range copies {
 		changes := int64(min(len(c.plan.GetChanges()), changesAtOnce))
-		_ = inFlight.Acquire(context.WithoutCancel(ctx), changes) // cannot fail; after ctx ends, the running calls return and free the semaphore
+		_ = inFlight.Acquire(context.WithoutCancel(ctx), changes) // cannot fail, because it ignores cancellation; it cannot hang either, because running calls release the semaphore when ctx ends
 		calls.Go(func() error {
 			defer inFlight.Release(changes)
 			mu.Lock()

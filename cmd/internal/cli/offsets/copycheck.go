@@ -21,10 +21,11 @@ import (
 
 // copyTarget receives the offsets of a copy. It is kcoord or a broker.
 type copyTarget interface {
-	// ends returns the end offsets of the topics' partitions. If isComplete is true, a partition that is missing from the result
-	// does not exist.
+	// ends returns the end offset of each partition of the given topics. If isComplete is true, the map has every partition that
+	// exists in these topics.
 	ends(ctx context.Context, topics []string) (ends map[entity.TopicPartition]int64, isComplete bool)
-	// check returns the errors that commit would return. For a group with members, it prints a warning and returns no error.
+	// check returns the errors that the method commit would return, with one exception: a group that has members causes only a
+	// warning.
 	check(ctx context.Context, a *cli.AdminFlags, copies []groupCopy) []error
 	commit(ctx context.Context, plan *adminpb.OffsetsPlan) error
 }
@@ -94,7 +95,7 @@ func (b *brokerClient) check(ctx context.Context, _ *cli.AdminFlags, copies []gr
 
 func isActive(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
 
-// These notes mark new offsets in a plan that do not fit the partitions at the target's brokers.
+// A plan shows one of these notes next to a new offset that is not valid in the cluster to which the offsets are copied.
 const (
 	noPartition = "the broker has no such partition"
 	beyondEnd   = "the partition ends before this offset"

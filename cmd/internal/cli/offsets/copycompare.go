@@ -9,7 +9,8 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
-// groupsPerRead is how many groups an import or export reads at once. It sends one request to each broker for their offsets.
+// groupsPerRead is how many groups an import or export reads at once. The offsets of these groups are fetched with one request
+// per broker.
 const groupsPerRead = 100
 
 // comparison compares the offsets in kcoord with those at a running broker, to plan an import or an export.
@@ -22,7 +23,8 @@ type comparison struct {
 	isExport, overwrite bool
 }
 
-// run compares the offsets of each group, and fills in its plan in copies. A group that kcoord cannot read gets its own error.
+// run compares the offsets of each group, and stores the group's plan in its element of copies. If kcoord cannot read a group,
+// run stores the error in that element, and continues.
 func (c comparison) run(ctx context.Context, copies []groupCopy) error {
 	progress := cli.NewProgress()
 	defer progress.Clear()

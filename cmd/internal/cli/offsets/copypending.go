@@ -24,11 +24,12 @@ import (
 // plus the interval at which brokers abort transactions.
 const pendingWait = 75 * time.Second
 
-// pendingOffsets finds the broker's groups that have offsets in open transactions.
+// pendingOffsets finds out which of the broker's groups have offsets that wait for an open transaction to end.
 type pendingOffsets struct {
 	broker *brokerClient
-	until  time.Time // the end of the wait for all groups together
-	// isQuiet has an element for each partition of __consumer_offsets. It is true if no transaction is open there.
+	until  time.Time // the deadline for open transactions to end; all groups share it
+	// isQuiet is indexed by the partitions of __consumer_offsets. An element is true if its partition is known to have no open
+	// transaction.
 	isQuiet []bool
 	// topics lists all partitions of the cluster. OffsetFetch must name them, because a request for all offsets omits the
 	// partitions that have only a pending offset.
@@ -49,7 +50,7 @@ func findPendingOffsets(ctx context.Context, b *brokerClient) (*pendingOffsets, 
 	}
 	set := kadm.TopicsSet{}
 	set.Add(txn.OffsetsTopic, all[txn.OffsetsTopic].Partitions.Numbers()...)
-	described, _ := b.DescribeProducers(ctx, set) // after an error no partition counts as quiet, so await checks each group
+	described, _ := b.DescribeProducers(ctx, set) // after an error, isQuiet stays false for the unanswered partitions, so await checks each of their groups
 	for _, d := range described.SortedPartitions() {
 		isOpen := func(p kadm.DescribedProducer) bool { return p.CurrentTxnStartOffset >= 0 }
 		p.isQuiet[d.Partition] = d.Err == nil && !slices.ContainsFunc(d.ActiveProducers.Sorted(), isOpen)
@@ -97,8 +98,8 @@ func (p *pendingOffsets) isPending(ctx context.Context, group string) (bool, err
 	}), err
 }
 
-// refuseOpenTransactions fails if kcoord has an open transaction. The broker would lack the offsets of that transaction, and no
-// coordinator would end the transaction after kcoord is gone.
+// refuseOpenTransactions fails if kcoord has an open transaction. An export would not copy the pending offsets of that
+// transaction to the broker. Also, no coordinator would end the transaction after kcoord is removed.
 func refuseOpenTransactions(ctx context.Context, api cli.API) error {
 	listed, err := api.ListTransactions(ctx, &adminpb.ListTransactionsRequest{States: []string{"Ongoing", "PrepareCommit", "PrepareAbort"}})
 	if err != nil || len(listed.GetTransactions()) == 0 {

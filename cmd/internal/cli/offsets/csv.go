@@ -206,7 +206,7 @@ func findColumns(first csvRow, head []csvRow) (columns, ignored []string, _ erro
 			name = strconv.Itoa(i + 1)
 		}
 		switch column := heading(first.cells[i]); {
-		case column == "remark", column == "" && hasGroup: // without a column "group", an unknown column may hold the group ids, so it is an error
+		case column == "remark", column == "" && hasGroup: // ignore an unknown column only if there is a column "group"; otherwise the unknown column may hold the group ids
 			columns[i], ignored = "remark", append(ignored, name)
 		case column == "", slices.Contains(columns, column):
 			return nil, nil, fmt.Errorf("line %d: the column %s is unknown or repeated: %s", first.line, name, csvForms)

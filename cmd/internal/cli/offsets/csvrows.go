@@ -109,9 +109,9 @@ func openTable(text io.Reader) (head []csvRow, next func() (csvRow, error)) {
 	}
 }
 
-// findSeparator tries each separator, and returns the one with which a table is recognized earliest in the file. It also returns
-// the valid rows for that separator. If no separator gives a table, it picks the one that splits the first row into the most
-// cells, because that gives the best error.
+// findSeparator returns the separator of a CSV file, and the valid rows that it yields. It parses the start of the file with each
+// possible separator, and picks the one whose table begins on the earliest line. If no separator yields a table, it picks the one
+// that splits the first row into the most cells, because that leads to the best error message.
 func findSeparator(start []byte) (best rune, bestRows []csvRow) {
 	var bestRank []int
 	for _, separator := range ",;\t" {
@@ -127,7 +127,7 @@ func findSeparator(start []byte) (best rune, bestRows []csvRow) {
 		if i := slices.IndexFunc(rows, csvRow.beginsTable); i >= 0 {
 			rank[0] = rows[i].line
 		} else if len(rows) > 0 {
-			rank[1] = 1 - len(rows[0].cells) // more cells rank better; a single cell ranks like no row at all
+			rank[1] = 1 - len(rows[0].cells) // the lowest rank wins, so more cells are better; a single cell gives 0, the same as no rows
 		}
 		if bestRank == nil || slices.Compare(rank, bestRank) < 0 {
 			best, bestRows, bestRank = separator, rows, rank

@@ -66,7 +66,7 @@ func (d *deleteCommand) planMatching(ctx context.Context, api cli.API, partition
 		})
 	}
 	err = cli.Each("planning", groups, func(group string) (*adminpb.OffsetsPlan, error) {
-		return askPlan(ctx, api, &adminpb.PlanOffsetsRequest{Group: group, Target: deletion, AllowMembers: true}) // ConfirmAndApply checks the members
+		return askPlan(ctx, api, &adminpb.PlanOffsetsRequest{Group: group, Target: deletion, AllowMembers: true}) // allow members here, because ConfirmAndApply later checks whether the group has any
 	}, func(_ string, plan *adminpb.OffsetsPlan, err error) error {
 		if err != nil {
 			return err

@@ -41,8 +41,8 @@ type rescue struct {
 	chosen     []logdir.Replica
 	census     logdir.Census
 	groups     map[string]storedGroup
-	// commits holds the transactions whose commit was decided, but whose markers were not all written, by producer id. It is nil
-	// until it is needed.
+	// commits maps a producer id to its transaction, if the commit was decided but some markers may be unwritten. The map is nil
+	// until readCommits has run.
 	commits map[int64]txnlog.Value
 	// unknownCommits is a message about the partitions of __transaction_state that readCommits has not found. It is empty if all
 	// were found.
@@ -82,8 +82,9 @@ func sizeOf(partitions []logdir.Partition) (n int64) {
 	return n
 }
 
-// readIntact reads the most recent replica of a partition. If that is damaged, it starts over with another replica that is
-// equally recent. It never falls back to an older replica, which would silently lose commits. Only the user can choose that.
+// readIntact reads the most recent replica of a partition. If that replica is damaged, readIntact starts over with another
+// replica that is equally recent. It never falls back to an older replica, because that would silently lose commits. Only the
+// user may decide to use an older replica.
 func (r *rescue) readIntact(ctx context.Context, p logdir.Partition, begin func() func(*logdir.Batch) error) (logdir.Replica, error) {
 	var first error
 	r.OnDamage = nil
@@ -126,7 +127,7 @@ type offsetsReplay struct {
 	partition  int32
 	codec      state.Codec
 	state      *state.Groups
-	applied    storage.Offset // counts the applied records; used instead of their log offsets, which damage may have changed
+	applied    storage.Offset // counts the applied records; state gets this count as a record's offset, because damage may have changed the stored offset
 	open       map[int64]openTxn
 	unreadable map[offsetKey]error // the offsets whose latest record cannot be decoded
 	key        []byte
@@ -145,9 +146,10 @@ type openTxn struct {
 	timestamp int64
 }
 
-// isPartOf reports whether the batch belongs to the decided transaction. The batch may instead belong to a later transaction of
-// the same producer, if a crash has lost the end of __transaction_state. In transaction version 2, the producer epoch tells the
-// two transactions apart, because each decision raises the epoch. In earlier versions, only the timestamp tells them apart.
+// isPartOf reports whether the open batch o belongs to the given transaction, whose outcome is decided. The batch could also
+// belong to a later transaction of the same producer, if a crash has lost the end of __transaction_state. In transaction version
+// 2, the producer epoch tells the two transactions apart, because each commit or abort raises the epoch. In earlier versions,
+// only the timestamp tells them apart.
 func (o openTxn) isPartOf(decided txnlog.Value, partition int32) bool {
 	if !slices.ContainsFunc(decided.TransactionPartitions, func(t txnlog.PartitionsSchema) bool {
 		return t.Topic == logdir.OffsetsTopic && slices.Contains(t.PartitionIds, partition)
@@ -162,8 +164,8 @@ func (o openTxn) isPartOf(decided txnlog.Value, partition int32) bool {
 
 func (p *offsetsReplay) visit(b *logdir.Batch) error {
 	if p.seenGaps != p.gaps {
-		// The damaged bytes that were skipped may have held an abort marker. So abort the open transactions, or a producer's next
-		// commit would include their offsets.
+		// The reader has skipped damaged bytes, which may have held an abort marker. So abort all open transactions. Otherwise a
+		// producer's next commit marker could commit the offsets of an aborted transaction.
 		p.seenGaps = p.gaps
 		for producer, open := range p.open {
 			p.end(storage.Txn{Producer: producer, Epoch: open.epoch, Kind: storage.Abort})

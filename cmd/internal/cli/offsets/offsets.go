@@ -84,7 +84,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// withoutOffsets names the wanted topics and partitions that have no offset, because they may be misspelt.
+// withoutOffsets returns the names of the wanted topics and partitions that have no offset. The user may have misspelt these
+// names.
 func withoutOffsets(wanted []*adminpb.TopicPartitions, offsets []*adminpb.PartitionOffset) (names []string) {
 	topics, partitions := map[string]bool{}, map[entity.TopicPartition]bool{}
 	for _, o := range offsets {

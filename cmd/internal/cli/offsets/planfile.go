@@ -182,7 +182,7 @@ func optionalTextField(to **string) func(string, *yaml.Node) error {
 
 func numberField[T int32 | int64](to **T) func(string, *yaml.Node) error {
 	return func(key string, n *yaml.Node) error {
-		if isNull(n) && n.Value != "" && key != "new" { // accept an explicit null, except for the key "new", where it would delete the offset
+		if isNull(n) && n.Value != "" && key != "new" { // an explicit null leaves the field unset; refuse it for the key "new", because an unset new offset means a deletion
 			return nil
 		}
 		number, err := parseNumber[T](key, n.Value)

@@ -16,9 +16,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/yamltext"
 )
 
-// The syntax tree of a plan for a million partitions would take gigabytes. So the readers in this file pass the changes of a plan
-// to a callback while they parse it. Only the changes that were not passed on, such as the last chunk of a YAML list, stay in the
-// tree. Each reader returns a function that reads the next document, or returns io.EOF.
+// The syntax tree of a plan for a million partitions would take gigabytes. So while the readers in this file parse a plan, they
+// pass its offset changes to a callback and drop them from the tree. Some changes are not passed on and stay in the tree, such as
+// the last chunk of a YAML list. Each reader returns a function that returns the next document, or io.EOF.
 
 // chunkBytes is how much YAML is parsed at once. Anchors work only within a chunk.
 const chunkBytes = 1 << 20
@@ -59,7 +59,7 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 	var hasKey, isOver bool
 	var dash []byte      // the indentation and dash with which each item of the list begins
 	var start, lines int // where the current chunk begins in text, and the number of lines before it
-	var blanks int       // the empty lines that have replaced changes
+	var blanks int       // the number of empty lines that stand in text for the changes already passed to add
 	for {
 		line, err := in.ReadBytes('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -121,7 +121,7 @@ type jsonReader struct {
 	d       *json.Decoder
 	add     func(*yaml.Node) error
 	addErr  error
-	ahead   bytes.Buffer // bytes that the decoder has read, but not yet returned as tokens
+	ahead   bytes.Buffer // the input that the decoder has read ahead of the last token that it returned
 	offset  int64        // the file position of the first byte in ahead
 	line    int
 	entries int // the nodes in the tree
@@ -196,7 +196,7 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		if r.addErr = r.add(child); r.addErr != nil {
 			return nil, r.addErr
 		}
-		r.entries = entries // the change does not stay in the tree
+		r.entries = entries // child is not added to the tree, so stop counting its nodes
 	}
 	return n, nil
 }

@@ -108,8 +108,9 @@ func (r *rescue) leaveOutBrokerGroups(listed *adminpb.ListGroupsResponse) {
 	}
 }
 
-// printSource prints where the offsets come from, and what is missing in those folders. If the output format is JSON or YAML, it
-// prints nothing to stdout. Only plans may appear there, because kcoord offsets apply reads that output.
+// printSource prints the log folders that the offsets come from, and what is missing in those folders. If the output format is
+// JSON or YAML, it prints nothing to stdout. In these formats stdout must contain only plans, so that `kcoord offsets apply` can
+// read it.
 func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 	if highest := r.chosen[len(r.chosen)-1]; count == 0 {
 		count = r.census.Partitions(r.partitions)

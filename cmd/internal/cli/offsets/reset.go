@@ -76,7 +76,8 @@ func (r *resetCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	return cmp.Or(err, leftOut) // fail if partitions were left out, so that a script does not take the reset as complete
 }
 
-// lists reports whether --all-groups or --pattern selects the groups, instead of a list of their ids.
+// lists reports whether the command must list the groups first, because the user has selected them with --all-groups or
+// --pattern.
 func (r *resetCommand) lists() bool { return r.AllGroups || len(r.Pattern) > 0 }
 
 func (r *resetCommand) isDryRun() bool { return r.DryRun || r.Export && !r.Yes }
@@ -187,9 +188,11 @@ func namePartitions(plan *adminpb.OffsetsPlan, topic string, partitions []int32)
 	return fmt.Sprintf("%s:%s of group %q", topic, cli.FormatRanges(partitions), plan.GetGroup())
 }
 
-// groupsWithOffsets returns the groups that have offsets. If needsLog is set, it counts only offsets in partitions that may still
-// exist. The groups that the broker coordinates are included only if there are patterns, or if the server runs as `kcoord watch`.
-// With `kcoord serve`, scripts rely on a reset of all groups leaving the broker's groups alone.
+// groupsWithOffsets returns the groups that have offsets. If needsLog is set, it ignores offsets in partitions that are known not
+// to exist.
+//
+// The result includes the broker's groups only if there are patterns, or if the server runs as `kcoord watch`. With `kcoord
+// serve`, a reset of all groups must not change the broker's groups, because scripts rely on that.
 func groupsWithOffsets(ctx context.Context, api cli.API, patterns []string, needsLog bool) (groups []string, _ error) {
 	node, err := cli.Call(ctx, api.DescribeNode, &adminpb.DescribeNodeRequest{})
 	if err != nil {

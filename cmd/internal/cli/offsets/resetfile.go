@@ -105,7 +105,8 @@ func (r *resetCommand) trimGroups(ctx context.Context, api cli.API, rows []csvOf
 	return nil
 }
 
-// offsetsByGroup collects the rows of each group. As in Kafka's tool, the last row of a partition counts.
+// offsetsByGroup collects the rows of each group. If a group has several rows for one partition, the last row wins, as in Kafka's
+// tool.
 func offsetsByGroup(rows []csvOffset) map[string][]*adminpb.OffsetToSet {
 	compare := func(a, b csvOffset) int {
 		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
@@ -130,7 +131,8 @@ const (
 	afterLog  = " is after the log"
 )
 
-// planWithinLog plans to set offsets. Like Kafka's tool, it moves those outside the log to its start or its end.
+// planWithinLog returns a plan that sets the given offsets. Like Kafka's tool, it clamps each offset to the range from the start
+// to the end of its partition's log.
 func (r *resetCommand) planWithinLog(ctx context.Context, api cli.API, id string, offsets []*adminpb.OffsetToSet) (*adminpb.OffsetsPlan, error) {
 	plan, err := askPlan(ctx, api, &adminpb.PlanOffsetsRequest{
 		Group: id, AllowMembers: r.isDryRun(), Target: &adminpb.PlanOffsetsRequest_Set{Set: &adminpb.OffsetsToSet{Offsets: offsets}},
@@ -155,7 +157,7 @@ func (r *resetCommand) planWithinLog(ctx context.Context, api cli.API, id string
 			if bounds.LeftOut != nil {
 				return nil, fmt.Errorf("a partition of group %q has just gone offline: try again", id)
 			}
-			for i, c := range changes { // all plans are sorted by partition
+			for i, c := range changes { // changes[i] matches change i of bounds, because kcoord sorts every plan by partition
 				if bound := bounds.GetChanges()[i].GetNew(); note == beforeLog {
 					*c.New = max(c.GetNew(), bound)
 				} else {

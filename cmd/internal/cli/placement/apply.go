@@ -16,18 +16,20 @@ import (
 
 const (
 	pollInterval = time.Second
-	// retryTime limits how long a step is repeated after errors.
+	// retryTime limits how long the function retry repeats a failing request.
 	retryTime = time.Minute
 )
 
 // Apply makes the changes, and waits until all partitions are on their new brokers. It regularly calls progress with the number
 // of partitions that have arrived.
 func (p Plan) Apply(ctx context.Context, cluster kmsg.Requestor, progress func(placed, total int)) error {
-	// min.insync.replicas drops before the move and rises after it, so that writes always find enough replicas.
+	// If min.insync.replicas must be lowered, do that before moving the replicas. If it must be raised, do that afterwards. This
+	// way, writes always find enough replicas.
 	if err := p.setMinISR(ctx, cluster, func(t Topic) bool { return t.MinISR < t.OldMinISR }); err != nil {
 		return err
 	}
-	// Cordon the brokers again even after an error or an interrupt. A cordon does not stop a reassignment that Kafka has already
+	// p.assign may lift cordons, because Kafka assigns no replica to a cordoned broker. Cordon the brokers afterwards, even after
+	// an error or an interrupt. This need not wait for the reassignments: a cordon does not stop one that Kafka has already
 	// accepted.
 	assignErr := p.assign(ctx, cluster)
 	cordonErr := setCordons(context.WithoutCancel(ctx), cluster, p.Cordon, "*")

@@ -1,6 +1,7 @@
-// Package placement moves __consumer_offsets and __transaction_state to some brokers.
+// Package placement moves __consumer_offsets and __transaction_state to a chosen set of brokers.
 //
-// It stores nothing. A plan is the difference between the cluster and a goal, so the next plan continues an interrupted one.
+// It stores no state. A plan is the difference between the cluster's current state and the goal. So after an interruption, a new
+// plan contains the remaining work.
 package placement
 
 import (
@@ -22,7 +23,7 @@ const (
 	MinISRKey = cluster.MinISRKey
 )
 
-// Goal tells where the two topics belong.
+// Goal says which brokers should hold __consumer_offsets and __transaction_state.
 type Goal struct {
 	Brokers []int32
 	Racks   map[int32]string // the rack of each broker
@@ -50,7 +51,7 @@ type Topic struct {
 	Moving            []int32           // the partitions that are not in place yet
 
 	toAssign []int32           // the partitions of Moving that Kafka is not already reassigning to the planned replicas
-	settings map[string]string // the topic's settings, if the plan creates it
+	settings map[string]string // the settings for creating the topic; unset if the topic already exists
 }
 
 // IsNew reports whether the plan creates the topic.

@@ -1,8 +1,8 @@
-// Package recordjson converts stored records to JSON, one input line to one output line. `kcoord record decode` uses
-// it, and so do comparisons of kcoord's codecs with Kafka's.
+// Package recordjson converts stored records to JSON. `kcoord record decode` uses it, and so do the comparisons between kcoord's
+// codecs and Kafka's.
 //
-// It uses the coordinator's decoders, and the bytes in the output are those that the coordinator would write. Every
-// input line gets an answer; errors are answers, too.
+// The package uses the coordinator's decoders, and the bytes in the output are those that the coordinator would write. Each input
+// line yields one output line. If the input is invalid, that line holds the error.
 package recordjson
 
 import (
@@ -28,7 +28,7 @@ type line struct {
 // described is a decoded record.
 type described struct {
 	name    string
-	version int16 // version of a value, or record type of a key
+	version int16 // for a record's value, its schema version; for a record's key, the record type
 	json    []byte
 	bytes   []byte
 }
@@ -114,8 +114,8 @@ func (lg log) describe(l line) (described, error) {
 	return lg.value(key, b)
 }
 
-// keyOf returns the key that belongs to the value in a line. It fails if the key cannot be decoded. If the line has no key, keyOf
-// derives the first bytes of one from the name of the line's type.
+// keyOf returns the record key for an input line that holds a record's value. It fails if the key cannot be decoded. If the line
+// has no key, keyOf uses the line's type name to build the first bytes of a key.
 func (lg log) keyOf(l line) ([]byte, error) {
 	if l.Key == nil {
 		key, ok := lg.named(l.Type)

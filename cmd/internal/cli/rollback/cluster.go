@@ -56,7 +56,7 @@ func readCluster(ctx context.Context, s *rollback.Survey, addresses, commandConf
 		return usererror.Errorf("%s: %w", address, err)
 	}
 	defer client.Close()
-	const steps = 1_000_000 // the total that the progress counts up to for each topic
+	const steps = 1_000_000 // the scale of the progress display: this value means that a topic is fully read
 	progress := cli.NewProgress()
 	defer progress.Clear()
 	for _, log := range rollback.Logs {

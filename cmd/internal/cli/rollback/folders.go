@@ -43,7 +43,8 @@ func readFolders(ctx context.Context, s *rollback.Survey, paths []string) error 
 		return cli.NoPartitions(paths)
 	}
 	for _, log := range rollback.Logs {
-		// A missing topic gets only a warning, because a cluster creates these topics on first use.
+		// Only warn if the folders lack one of the coordinators' topics. The topic may never have existed, because a cluster
+		// creates it on first use.
 		if !slices.ContainsFunc(s.Topics, func(t rollback.Topic) bool { return t.Name == log.String() }) {
 			folders.Warn("no folder has %s, so the report does not cover it", log)
 			s.NoteUnchecked("no folder has "+log.String(), addFolders)
