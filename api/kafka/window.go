@@ -51,8 +51,8 @@ func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*
 	return k, nil
 }
 
-// withdraw removes the latest call from the calls in flight, because its request is malformed or incomplete. If the broker has
-// answered the request anyway, the client still gets the response.
+// withdraw removes the latest call from the calls in flight, because its request is malformed or incomplete. But if the broker
+// has already answered that request, the client still gets the response.
 func (c *conn) withdraw(k *slot) {
 	if writeEnded := c.removeLatest(k); writeEnded != nil {
 		writeEnded(false) // the broker ignores an incomplete request

@@ -15,7 +15,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// This file tells package workarounds what happens, and carries out its decisions.
+// This file connects the server to package workarounds. It reports events to that package, and carries out the package's
+// decisions.
 
 // wakeInterval is how often the server looks for changes of the cluster, and for clients that hang after them.
 const wakeInterval = 500 * time.Millisecond
@@ -35,9 +36,9 @@ func (s *Server) wakeClients(now time.Time) {
 	}
 }
 
-// wake makes a hanging client close its connection. The client may have just sent a record with acks=0, which it would never
-// repeat. So on a port that carries records, wake closes only kcoord's sending half, and kcoord keeps reading such records for a
-// while.
+// wake makes a hanging client close its connection. A full close could lose a record that the client has just sent with acks=0,
+// because the client never resends such a record. So on a port that carries records, wake closes only kcoord's sending half, and
+// kcoord keeps reading for a while.
 func (c *conn) wake() {
 	c.isWoken.Store(true)
 	half, canHalfClose := c.nc.(interface{ CloseWrite() error })
@@ -74,12 +75,13 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 	return view
 }
 
-// isAtOwnPort reports whether the client has connected to a gateway's own port, and not to one of the ports that the gateway has
-// for the brokers.
+// isAtOwnPort reports whether the client has connected to a gateway's own port. Each of the gateway's other ports stands for one
+// broker.
 func (c *conn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
 
-// lacksBroker reports whether the client cannot reach a broker, so that a Metadata request would end its connection. It tests the
-// client's own connection to the broker, because kcoord's account may fail where clients do not.
+// lacksBroker reports whether the client cannot reach a broker. A Metadata request would then end the client's connection. A
+// failure of kcoord's own requests is not proof enough, because kcoord's account may fail while clients work. So lacksBroker also
+// tries to open the client's connection to the broker.
 func (c *conn) lacksBroker() bool {
 	return !c.isRelayed && c.srv.o.Upstream.Down() != nil && c.ConnectToBroker() != nil
 }
@@ -123,7 +125,7 @@ func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bo
 	case !c.workarounds.ShouldRefuseLookup(now, l):
 	case isOfGroup:
 		return unavailable(k, f.Key)
-	default: // a producer looks up the address in its Metadata, and refreshes that after an unknown node id, but not after an error
+	default: // a producer takes the address from its cached Metadata; an unknown node id makes it refresh that cache, but an error does not
 		f.NodeID = workarounds.UnlistedID
 	}
 	return f
@@ -138,9 +140,9 @@ func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 	return firstAliasID + int32(h.Sum32()%aliasIDs)
 }
 
-// brokerToDial returns the broker behind the client's port, or a negative id for any broker. If the client means to reach a
-// made-up node id (see aliasID), the result is the broker that this id stands for. Any other broker would answer NOT_COORDINATOR,
-// and franz-go would lose up to 5 s of the time that it allows for retries.
+// brokerToDial returns the broker behind the client's port, or a negative id if any broker will do. A client may connect in order
+// to reach a made-up node id (see aliasID). Then brokerToDial returns the broker that this id stands for. Any other broker would
+// answer NOT_COORDINATOR, which would cost franz-go up to 5 s of its retry timeout.
 func (c *conn) brokerToDial() int32 {
 	if c.isAtOwnPort() && c.expectedNode >= firstAliasID {
 		for _, broker := range c.srv.o.Upstream.Live() {
@@ -152,9 +154,9 @@ func (c *conn) brokerToDial() int32 {
 	return c.port.node
 }
 
-// aliases returns a Metadata entry for each made-up node id that FindCoordinator may have given to the client: see aliasID. All
-// gateways give these entries the address of the leader's own port, because a change of the address would end the client's
-// request.
+// aliases returns a Metadata entry for each made-up node id (see aliasID) that FindCoordinator may have given to the client. The
+// entries must have the same address at all gateways, because the client would end its request if the address changed. So they
+// all have the address of the leader's own port.
 func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	now, gateway := time.Now(), c.port.listener.Gateway
 	for _, broker := range c.srv.o.Upstream.Live() {
@@ -166,8 +168,8 @@ func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 }
 
 // checkRefusals returns an error if this follower keeps refusing the client's requests. The error closes the connection, so that
-// the client tries another node. While there is a leader, this happens only at the gateway's own port, because connections to the
-// brokers' ports also carry records.
+// the client tries another node. While the quorum has a leader, checkRefusals closes only connections to the gateway's own port.
+// It spares the ports that stand for single brokers, because their connections also carry records.
 func (c *conn) checkRefusals() error {
 	if !c.IsFollower() {
 		return nil

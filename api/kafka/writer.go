@@ -15,14 +15,14 @@ func (c *conn) startWriter() {
 	}
 }
 
-// handled runs on the reader goroutine after the handler of a call has returned. If the response is ready, the reader writes it
-// itself, because starting the writer goroutine would cost as much as the whole request. But if more requests have arrived, the
-// reader leaves the response to the writer, which can send several together.
+// handled runs on the reader goroutine after the handler of a call has returned. If the response is ready, the reader writes it.
+// Starting the writer goroutine for it would cost as much as the whole request. But if more requests have arrived, the reader
+// leaves the response to the writer, which can send several responses together.
 func (c *conn) handled(k *slot) {
 	if !c.endHandling(k) {
 		return
 	}
-	defer panics.Exit() // if stopWriting panics, exit the process, because the connection could never end
+	defer panics.Exit() // if stopWriting panics, exit the process; otherwise the connection would stay open forever
 	c.guard(func() {
 		buf := outBuffer(k.isLarge())
 		c.writeTo(buf, k)
@@ -70,9 +70,9 @@ func (c *conn) flushed() {
 }
 
 // expectsResponse reports whether the oldest pending call will still get a response. A response that is ready is always expected.
-// After the connection to the broker is lost, no response is expected for a forwarded call or a call with API.Parks, such as
-// JoinGroup and UpdateFeatures. During a shutdown, none is expected if all pending calls are still waiting for records
-// (API.Polls). REQUIRES mu.
+// Otherwise there are two cases without a response. In the first, the connection to the broker is lost, and the call was
+// forwarded or may be parked (API.Parks), as JoinGroup and UpdateFeatures may. In the second, the server is shutting down, and
+// all pending calls are still waiting for records (API.Polls). REQUIRES mu.
 func (c *conn) expectsResponse() bool {
 	if len(c.calls) == 0 {
 		return false
@@ -84,7 +84,7 @@ func (c *conn) expectsResponse() bool {
 	return k.ready || c.brokerErr == nil || !k.forwarded && !k.API.Parks
 }
 
-// writeTo appends the response of the first call to buf, and removes the call.
+// writeTo appends the response of k to buf, and removes k from the calls in flight. k must be the oldest of them.
 func (c *conn) writeTo(buf *[]byte, k *slot) {
 	c.noteResponse(k)
 	start := len(*buf)
@@ -138,8 +138,9 @@ func (c *conn) nextReady() *slot {
 	return c.calls[0]
 }
 
-// flush writes the responses in buf. If the client is gone, flush closes the connection. But it keeps the connection to the
-// broker while hasWrites is true, because only the broker's response tells whether the records of a Produce were written.
+// flush writes the responses in buf. If the client is gone, flush closes the connections to the client and to the broker. But the
+// connection to the broker stays open while a tracked Produce is in flight (see hasWrites), because only the broker's response
+// tells whether its records were written.
 func (c *conn) flush(buf *[]byte) {
 	if len(*buf) > 0 {
 		if _, err := c.out.Write(c.nc, *buf); err != nil {

@@ -4,7 +4,8 @@
 // A Session is one connection to one term of a leader. It never reconnects. Two rules follow from this:
 //
 //   - An EndWrite can only reach the term that counted the write as in flight. A later term assumes that open transactions have
-//     unanswered writes, whose records may still arrive, unless the previous leader has drained those writes.
+//     unanswered writes, whose records may still arrive, unless the previous leader has waited for all their answers (see
+//     coordinator.Node.DrainWrites).
 //   - When a session ends, the leader counts the session's writes in flight as unanswered, because the follower may still pass
 //     them to a broker. Both sides end a session that is silent for three seconds.
 //
@@ -22,8 +23,9 @@
 //	UpdateFeatures                              forwards it, and calls the leader before and after that
 //	changes of topics or a group's settings     forwards them, and tells the leader
 //
-// If some brokers have no sidecar, a follower relays all requests for groups and transactional ids instead, and
-// FindCoordinator names the node that those brokers name. See package internal/peer/relay.
+// To relay a request means to let the leader handle it. If some brokers have no sidecar, a follower relays all requests for
+// groups and transactional ids. FindCoordinator then gives the same answer as the brokers without a sidecar. See package
+// internal/peer/relay.
 //
 // During an election, FindCoordinator waits for the next leader. A gateway's own port closes a connection after repeated
 // NOT_COORDINATOR answers, so that the client resolves the leader's name again: this node may have the leader's old address.

@@ -40,8 +40,8 @@ type request struct {
 	Features             *features.Call
 	NumberConn           bool
 	Relay                *relay.Request
-	CloseConn            uint64  // has no response
-	Answer               *answer // has no response
+	CloseConn            uint64  // the leader sends no response to this request
+	Answer               *answer // answers a question of the leader; the leader sends no response to it
 }
 
 type marker struct {
@@ -68,10 +68,11 @@ type response struct {
 	Frame   []byte
 	Owners  []ownership.Answer
 	Passage txn.Passage
-	// IsAtBroker means that the error is ownership.ErrAtBroker. Failed is then set too, for nodes of older releases.
+	// IsAtBroker means that the call has failed with ownership.ErrAtBroker. Failed is then set too, because nodes of older
+	// releases do not know IsAtBroker.
 	IsAtBroker bool
-	// Refusal and HasNoVerdict answer a request whose field Features is set. Only leaders of older releases set Failed in
-	// response to such a request.
+	// Refusal and HasNoVerdict answer a call that has request.Features set. If the response to such a call has Failed set, the
+	// leader runs an older release.
 	Refusal      string
 	HasNoVerdict bool
 	Conn         uint64    // the connection's number, in the response to NumberConn

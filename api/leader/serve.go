@@ -82,13 +82,14 @@ func (f *follower) dispatch(req request) {
 	}
 }
 
-// respond runs handle on its own goroutine, because a shard may have to load an entity first.
+// respond runs handle on its own goroutine, and sends the result to the follower. The call may be slow, because a shard may first
+// have to load a group or transactional id from disk.
 func (f *follower) respond(id uint64, handle func() response) {
 	f.handling.Go(func() {
 		var resp response
 		if panics.Catch(func() { resp = handle() }) != nil {
-			// After a panic, end the session instead of sending an error response. Followers would mistake some error responses
-			// for the answer of a leader that runs an older release.
+			// After a panic, end the session instead of sending an error response. A leader of an older release answers unknown
+			// calls with an error, so the follower could wrongly conclude that this leader is older.
 			f.link.close()
 			return
 		}

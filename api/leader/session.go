@@ -137,7 +137,7 @@ func (s *Session) Owners(ctx context.Context, questions []ownership.Question) []
 	return resp.Owners
 }
 
-// Marker writes a marker to one of the leader's shards of groups.
+// Marker asks the leader to write a transaction marker to the group shard with the given partition number.
 func (s *Session) Marker(partition int32, m group.Marker, reply func(group.Response, error)) {
 	resp, err := s.call(request{Marker: &marker{partition, m}})
 	reply(group.Marked{ErrorCode: resp.Code}, err)
@@ -156,8 +156,8 @@ func (s *Session) TopicsChangedByName(names []string, deleted bool) {
 	_, _ = s.call(request{TopicsChanged: &topicsChanged{deleted, names}}) // after a failure, the leader's next refresh finds the change
 }
 
-// GuardFeatures asks the leader to run one step of the guard that checks changes of the cluster's features. The result refusal
-// says why the change is refused, if it is.
+// GuardFeatures passes a call to the leader's features.Guard, which checks changes of the cluster's features. If the change is
+// refused, GuardFeatures returns the reason.
 func (s *Session) GuardFeatures(ctx context.Context, c features.Call) (refusal string, err error) {
 	resp, err := s.callUntil(ctx.Done(), request{Features: &c})
 	switch {

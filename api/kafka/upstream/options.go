@@ -27,20 +27,20 @@ type Options struct {
 	SidecarTLS  Handshake
 	// IsSelf reports whether a connection leads back to kcoord itself. Default: this is not checked.
 	IsSelf func(net.Conn) bool
-	// CheckCluster returns an error if kcoord must not serve the cluster with this id. Until it has accepted a cluster,
-	// brokers are only asked for their cluster id. Default: kcoord serves the first cluster that answers.
+	// CheckCluster returns an error if kcoord must not serve the cluster with this id. Until CheckCluster has accepted a cluster,
+	// kcoord asks brokers for nothing but their cluster id. Default: kcoord serves the first cluster that answers.
 	CheckCluster func(cluster string) error
 	// OnWrongCluster is called with the error of CheckCluster when no broker of the right cluster answers.
 	OnWrongCluster func(error)
-	// OnConnect is called after each new connection over which the topics are refreshed. The cluster may have been rebuilt
-	// since the previous connection. OnConnect must not wait.
+	// OnConnect is called each time the link that refreshes the topics opens a new connection. The callback should assume that
+	// the cluster may have been rebuilt since the previous connection. It must not block.
 	OnConnect func()
 	// OnBrokers is called with the ids of the cluster's brokers after each refresh, in gateway mode.
 	OnBrokers func(ids []int32)
 	Log       zerolog.Logger
-	// Advertised is kcoord's own host:port. If a cluster has several brokers, the one that advertises this address is the one
-	// behind kcoord. Advertised is empty if no clients use the listener of kcoord's account. In that case, the broker behind
-	// kcoord advertises Addr.
+	// Advertised is kcoord's own host:port. In a cluster with several brokers, kcoord finds its broker by looking for the one
+	// that advertises this address. Advertised is empty if kcoord's account connects to a listener that no clients use. kcoord
+	// then looks for the broker that advertises Addr.
 	Advertised string
 	// NodeID is the id of the broker behind kcoord. Default: the id of the only broker, or of the one that advertises
 	// kcoord's address.
@@ -57,14 +57,14 @@ type Options struct {
 	// HadHostACLs tells whether any ACL named a host when the previous run of kcoord last read the ACLs. It is nil if that is
 	// unknown. kcoord uses this value until the current run has read the ACLs.
 	HadHostACLs *bool
-	// OnHostACLs is called after a read of the ACLs if the answer to "does any ACL name a host?" is new. If it returns an error,
-	// it is called again. It may be nil.
+	// OnHostACLs reports whether any ACL names a host. It is called after the first read of the ACLs, and after each read that
+	// changes the answer. If it returns an error, it is called again. It may be nil.
 	OnHostACLs func(areAny bool) error
 	// HadNoAuthorizer tells whether the brokers had no authorizer in the previous run of kcoord. It applies only if no broker
 	// responds.
 	HadNoAuthorizer bool
-	// OnAuthorizer is called after a refresh if the answer to "may a broker have an authorizer?" is new. If it returns an error,
-	// it is called again. It may be nil.
+	// OnAuthorizer reports whether a broker may have an authorizer. It is called after a refresh, with the first answer and with
+	// each changed answer. If it returns an error, it is called again. It may be nil.
 	OnAuthorizer func(mayHave bool) error
 	// Refresh is the time between two refreshes of all topics. Default: 1 s.
 	Refresh time.Duration

@@ -35,8 +35,8 @@ type ProducerIDs struct {
 }
 
 const (
-	// freshTime is how long Fresh keeps requesting more ids. It is short, because producers wait for the ids that Fresh has
-	// already collected.
+	// freshTime is how long Fresh keeps requesting more ids. It is short, because Fresh returns no id until it stops, and
+	// producers wait meanwhile.
 	freshTime = 50 * time.Millisecond
 	// maxExtraLinks limits the extra connections of a throttled ProducerIDs.
 	maxExtraLinks = 64
@@ -110,7 +110,7 @@ func (p *ProducerIDs) inParallel(ctx context.Context, n int) ([]txn.ProducerID, 
 		l.addr = p.l.addr
 		asking.Go(func() {
 			defer l.close()
-			extra[i], _ = p.one(ctx, l) // ignore the error: inTurn below reports the failures of the main link
+			extra[i], _ = p.one(ctx, l) // ignore the errors of extra links; the call of inTurn below returns those of the main link
 		})
 	}
 	ids, err := p.inTurn(ctx, 1)

@@ -53,8 +53,8 @@ func (m *Markers) Survey(ctx context.Context, only txn.Topics) (marker.Survey, e
 	return s.result(resp), ctx.Err()
 }
 
-// keepPartitions reduces a response to the wanted partitions, which are given in the argument only. If an error hides whether a
-// topic exists, the wanted partitions of that topic are listed without a leader.
+// keepPartitions removes all partitions from a response except those in the set "only". If a topic's error leaves open whether
+// the topic exists, keepPartitions adds that topic's wanted partitions without a leader.
 func keepPartitions(resp *kmsg.MetadataResponse, only txn.Topics) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]

@@ -113,7 +113,7 @@ func (b *Broker) askBrokers(ctx context.Context, l *link, names []string, ids []
 // ask asks the link's broker for topics and updates the view. It returns the topics that the response leaves out or cannot
 // describe, and those that the view still hides after a deletion.
 func (b *Broker) ask(ctx context.Context, l *link, names []string, ids [][16]byte) (unknown unknownTopics, err error) {
-	mayHaveOldIDs := len(ids) > 0 && !b.topics.isCurrent() // needs a refresh, because asking by id never removes a deleted topic from the view
+	mayHaveOldIDs := len(ids) > 0 && !b.topics.isCurrent() // the view may have the id of a deleted topic; a refresh removes it, but a request by id does not
 	if b.topics.stale || mayHaveOldIDs {
 		err = b.refresh(ctx, l)
 	}

@@ -20,7 +20,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	if b.o.WithoutTopics {
 		names = []string{}
 	}
-	l.versionsAt = time.Time{} // request ApiVersions again too, because clients see the broker's features
+	l.versionsAt = time.Time{} // expire the cached ApiVersions response, so that the features that clients see are refreshed too
 	resp, err := l.metadata(ctx, names, nil)
 	switch {
 	case err != nil:
@@ -46,7 +46,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), start)
 	b.topics.refreshTook = time.Since(start.at)
-	if b.gateway() && !b.hasCompared { // the first catalog must not come from a broker that lags
+	if b.gateway() && !b.hasCompared { // compare with a second broker once, so that the first published topics do not come from a lagging broker
 		b.hasCompared = true
 		if b.moveToBetter(ctx, l, nil, nil, &unknownTopics{}) {
 			return b.refresh(ctx, l)

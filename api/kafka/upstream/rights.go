@@ -15,7 +15,7 @@ import (
 // Right is a right that kcoord's account needs.
 type Right struct {
 	Operation string // as kafka-acls.sh names it
-	OnTopics  bool   // false: on the cluster
+	OnTopics  bool   // true for a right on topics, false for a right on the cluster
 	Without   string // what goes wrong if the account lacks the right
 }
 
@@ -173,8 +173,8 @@ func (d *denials) observeNames(resp kmsg.Response) {
 	}
 }
 
-// record tracks the error code of a request that needs the right r. It logs the first denial of the right. It forgets the denial
-// once the broker allows the request for the same topic.
+// record notes whether the broker has denied the right r. The argument code is the error code of a request that needs r. The
+// first denial of r is logged. The denial is forgotten once the broker allows such a request for the same topic.
 //
 // REQUIRES: mu held.
 func (d *denials) record(r Right, topic string, code int16) {

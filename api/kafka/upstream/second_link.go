@@ -12,14 +12,14 @@ import (
 
 const (
 	secondTimeout = 500 * time.Millisecond // limits one call of secondLink.topics
-	skipFailedFor = 10 * time.Second       // by default, Kafka lists a dead broker for 9 s
+	skipFailedFor = 10 * time.Second       // how long a failed broker is skipped; by default, Kafka keeps listing a dead broker for 9 s
 )
 
 // secondLink sends requests to a second live broker, not the one from which the view of the topics is refreshed. It is not safe
 // for concurrent use.
 type secondLink struct {
 	link     *link
-	addr     string // the current broker, or the one to try first
+	addr     string // address of the connected broker; without a connection, of the broker to try first
 	live     func() []string
 	failedAt map[string]time.Time // by address
 }
@@ -55,7 +55,7 @@ func (s *secondLink) topics(ctx context.Context, except string, names []string, 
 			return resp, nil
 		}
 		s.failedAt[addr] = time.Now()
-		if time.Until(deadline) <= 0 { // not ctx.Err: a dial can time out just before its context ends
+		if time.Until(deadline) <= 0 { // ctx.Err may still be nil here, because a dial can time out just before its context ends
 			break
 		}
 	}

@@ -20,7 +20,7 @@ import (
 // These constants limit the connections of a sender to one broker. Each connection has at most one request in flight.
 const (
 	maxLinks       = 8
-	maxCommitLinks = 64 // additional links for OffsetCommit, which carries only one group and waits for the broker's replicas
+	maxCommitLinks = 64 // additional links for OffsetCommit: each request covers only one group, and waits for replication
 )
 
 // sender implements cluster.Sender. It opens a connection only if all others to the broker are busy.
@@ -58,7 +58,7 @@ func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (resp k
 	}
 	defer s.release(l, p, req)
 	if bug := panics.Catch(func() { resp, err = s.sendOrRetry(ctx, l, req) }); bug != nil {
-		l.close() // a response may be unread, or the broker's identity unchecked
+		l.close() // after a panic, the connection may have an unread response, or the broker's identity may not have been checked
 		return nil, bug
 	}
 	return resp, err
@@ -91,7 +91,7 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	}
 	version := min(req.MaxVersion(), cluster.MaxVersion(l.versions, kmsg.Key(req.Key())))
 	if own := s.b.Versions(); s.b.o.HasSidecars && own != nil {
-		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar announces kcoord's versions, which its broker may lack; this node's broker serves as an estimate
+		version = min(version, cluster.MaxVersion(own, kmsg.Key(req.Key()))) // a sidecar may announce versions that its broker lacks; assume that its broker has the same versions as this node's broker
 	}
 	if version < 0 {
 		return nil, fmt.Errorf("upstream: %s: %w", kmsg.NameForKey(req.Key()), cluster.ErrUnsupported)
@@ -155,7 +155,7 @@ func (s *sender) put(l *link, p *pool, req kmsg.Request) {
 	}
 	if l.nc != nil {
 		p.idle = append(p.idle, l)
-	} else { // take uses closed links last, because a broker at its connection limit would refuse to reconnect them
+	} else { // put a closed link where take picks it last: a broker at its connection limit would refuse the new connection
 		p.idle = slices.Insert(p.idle, 0, l)
 	}
 	<-p.busyWith(req)
@@ -167,9 +167,9 @@ func (s *sender) newLink(node int32) *link {
 		l = s.b.expecting(node, s.b.newLink(func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, node) }))
 		l.await = s.b.awaitCluster
 	}
-	l.timeout = markerTimeout // writes wait for replicas; callers set shorter deadlines
-	l.denials = nil           // callers log missing rights themselves
-	if !s.b.o.HasNoClients {  // kcoord watch belongs to no quorum, so it keeps the default client id, and sidecars treat it as an ordinary client
+	l.timeout = markerTimeout // a long timeout, because writes wait for replicas; callers can set shorter deadlines
+	l.denials = nil           // do not log denied rights here: the sender's callers log them
+	if !s.b.o.HasNoClients {  // kcoord watch keeps the default client id: it belongs to no quorum, so sidecars should treat it as an ordinary client
 		l.clientID = new(cluster.ClientID)
 	}
 	return l

@@ -111,9 +111,9 @@ func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string 
 // topic lookups of clients wait in the meantime.
 const neighbourWait = 500 * time.Millisecond
 
-// absentAtNeighbour returns those of the missing topics that a second broker does not show either. A sidecar asks only one other
-// broker, because every sidecar does this check. If no other broker answers, all the topics count as missing. The check cannot
-// insist on an answer, because even a live broker is unreachable while its sidecar is down.
+// absentAtNeighbour returns those of the missing topics that a second broker does not show either. One answer is enough, because
+// the sidecars of the other brokers do the same check. If no other broker answers, it returns all the topics. It cannot insist on
+// an answer, because even a live broker is unreachable while its sidecar is down.
 func (b *Broker) absentAtNeighbour(ctx context.Context, brokers []kmsg.MetadataResponseBroker, names []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, neighbourWait)
 	defer cancel()

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// If this many complete responses in a row do not contain a topic, the broker is asked for the topic by name.
+// If this many refreshes of all topics in a row lack a known topic, kcoord asks the broker for that topic by name.
 const (
 	confirmAfter        = 2
 	confirmAfterNoTopic = 5 // if the responses contain no topics at all
@@ -58,12 +58,12 @@ type Topics struct {
 	catalogChanges map[string]group.Topic
 }
 
-// missingTopic is a topic that the latest complete responses did not contain. A topic also counts as missing if a response gives
-// it a new id that the live brokers do not confirm.
+// missingTopic is a known topic that the latest Metadata responses for all topics did not contain. A topic also counts as missing
+// if a response gives it a new id, and the live brokers do not confirm that id.
 type missingTopic struct {
 	topic     *Topic
 	since     time.Time
-	responses int     // how many complete responses in a row have lacked the topic; negative during deniedPause
+	responses int     // how many refreshes in a row have lacked the topic; set to -deniedPause when the broker denies access to it
 	lastSeen  listing // describes the latest refresh before the topic vanished
 }
 
@@ -74,8 +74,8 @@ type listing struct {
 	hasOffsetsTopic bool
 }
 
-// isIncomplete reports whether a broker seems to lack its metadata, compared with an earlier listing. After a restart with
-// ZooKeeper, a broker lists no topics until the controller has sent them.
+// isIncomplete compares l with an earlier listing, and reports whether the broker seems to have lost its metadata. That happens
+// in a cluster with ZooKeeper: a restarted broker lists no topics until the controller has sent them.
 func (l listing) isIncomplete(earlier listing) bool {
 	hasLostOffsetsTopic := earlier.hasOffsetsTopic && !l.hasOffsetsTopic
 	mayHaveRestarted := l.connection != earlier.connection

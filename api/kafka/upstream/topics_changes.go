@@ -12,13 +12,13 @@ import (
 // be trusted again. Topics.mu guards it.
 type changes struct {
 	count     uint64
-	refreshed uint64 // the value of count when the latest completed refresh began
+	refreshed uint64 // the number of changes that had been made when the latest completed refresh began
 	byName    map[string]doubt
 	ofAll     doubt // applies to all topics; set by changes whose topic names are unknown
 	// deletedAt has the ids of the topics that clients have deleted, or have tried to delete with an unknown outcome.
 	deletedAt map[[16]byte]time.Time
-	// proven has the topics that the refreshes have already found to be deleted, by name. A refresh can be faster than the
-	// response to the client that deleted the topic, and noteDeletion then still needs the topic's id.
+	// proven maps the names of topics to their deletions, once a refresh has confirmed them. A refresh can confirm a deletion
+	// before the broker answers the client that asked for it. noteDeletion runs after that answer, and finds the topic's id here.
 	proven map[string]provenDeletion
 }
 
@@ -35,8 +35,8 @@ const keepProven = time.Minute
 // because an open transaction delays the removal of the topic's offsets.
 const keepDeletions = time.Hour
 
-// SawDeletion reports whether a client has recently deleted a topic through kcoord. It also counts attempts with an unknown
-// outcome. So the result proves a deletion only if the brokers no longer list the topic.
+// SawDeletion reports whether a client has recently deleted a topic through kcoord, or has tried to with an unknown outcome. So
+// true proves a deletion only if the brokers also no longer list the topic.
 func (t *Topics) SawDeletion(id [16]byte) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -47,7 +47,7 @@ func (t *Topics) SawDeletion(id [16]byte) bool {
 // REQUIRES: mu held.
 func (t *Topics) noteDeletion(name string) {
 	topic := cmp.Or(t.byName[name], t.changes.proven[name].topic)
-	if m := t.missing[name]; m != nil { // a refresh has hidden the topic before the response to the deletion arrived
+	if m := t.missing[name]; m != nil { // a refresh has already found the topic missing, before the broker answered the client's deletion
 		topic = m.topic
 	}
 	if topic != nil {
@@ -59,7 +59,7 @@ func (t *Topics) noteDeletion(name string) {
 // view is trusted.
 type doubt struct {
 	change uint64    // the number of the latest change
-	until  time.Time // set by a deletion: only a refresh that begins at this time or later makes the view trusted again
+	until  time.Time // set after a deletion: the topic stays distrusted until a refresh that begins at or after this time
 }
 
 func (d doubt) after(change uint64, deleted bool) doubt {
@@ -119,7 +119,8 @@ func (t *Topics) ChangedByName(names []string, deleted bool) {
 	wait.Signal(t.b.changed)
 }
 
-// Changed is like ChangedByName for all topics. It delays all commits, so use it only if the names are unknown.
+// Changed is like ChangedByName, but treats all topics as changed. That delays all offset commits, so use it only if the names of
+// the changed topics are unknown.
 func (t *Topics) Changed(deleted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

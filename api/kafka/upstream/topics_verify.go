@@ -82,8 +82,8 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	return err
 }
 
-// unverified returns the topics that the brokers have not confirmed recently. While the brokers are down, it fails at once,
-// because a client's heartbeats wait behind the request that needs the check.
+// unverified returns the topics that the brokers have not confirmed recently. While the brokers are down, it returns an error at
+// once. Waiting would delay the client's request, and the heartbeats that are queued behind it.
 func (t *Topics) unverified(names []string, now time.Time) (due []string, _ error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// parseTopics returns the existing topics in a response, and the names of the topics that do not exist. If the response has any
-// other error for a topic, parseTopics adds that topic to *unknown.
+// parseTopics splits a Metadata response into the topics that exist and the names of those that do not. If a topic's error code
+// leaves open whether it exists, parseTopics adds the topic to the argument unknown.
 func parseTopics(resp *kmsg.MetadataResponse, unknown *unknownTopics) (found []*Topic, absent []string) {
 	for i := range resp.Topics {
 		rt := &resp.Topics[i]
@@ -46,8 +46,8 @@ func countPartitions(t *kmsg.MetadataResponseTopic) (n int32) {
 }
 
 // update applies a Metadata response to the cached topics. It returns the topics that were recreated, which means that their name
-// has a new id. It adds a topic to the argument unknown if the response has an error for it. It does the same for a topic that
-// stays hidden until OnDeleted has succeeded for an older topic of that name.
+// has a new id. It adds two kinds of topics to the argument unknown. The first are topics for which the response has an error.
+// The second are new topics that stay hidden, because OnDeleted has not yet succeeded for a deleted topic of the same name.
 func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (replaced map[string][16]byte) {
 	found, absent := parseTopics(resp, unknown)
 	replaced = map[string][16]byte{}
@@ -62,7 +62,7 @@ func (t *Topics) update(resp *kmsg.MetadataResponse, unknown *unknownTopics) (re
 	for _, name := range absent {
 		t.hide(name)
 	}
-	if t.down == nil { // the broker has answered, perhaps after Verify timed out; resume Verify without waiting for a refresh
+	if t.down == nil { // a broker has answered, so Verify need not fail at once any more, even if it has timed out before
 		t.verification.isSuspended = false
 	}
 	return replaced
@@ -159,7 +159,8 @@ func (t *Topics) deletionReported(names []string) {
 	}
 }
 
-// deletingAmong returns the topics in names that the view hides because their deletion is still being reported.
+// deletingAmong returns the topics in names that the view hides because they were deleted, and OnDeleted has not yet succeeded
+// for them.
 func (t *Topics) deletingAmong(names []string) (unknown unknownTopics) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -179,15 +180,15 @@ func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	if now.Sub(t.refreshed) > t.b.o.MaxAge {
 		t.stale = true
 	}
-	t.changes.endDoubts() // continue to use the old view, but not longer than MaxAge
+	t.changes.endDoubts() // the refresh has failed, so trust the cached topics again, even changed ones, until they are older than MaxAge
 	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster) ||
 		isLoginError(err) && !isLoginError(t.down)
 	t.down = err
 	return isNew
 }
 
-// show adds or updates a topic. If its name has another id than before, show adds the topic to the map replaced. The
-// topic is hidden while the deletion of an older topic of the same name is being reported.
+// show adds a topic to the view, or updates it. If the topic's name had another id before, show adds the topic to the map
+// replaced. The topic stays hidden until OnDeleted has succeeded for any deleted topic of the same name.
 //
 // REQUIRES: mu held.
 func (t *Topics) show(topic *Topic, replaced map[string][16]byte) {

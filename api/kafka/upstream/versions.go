@@ -26,8 +26,9 @@ const (
 // of them in version 3, and none in version 0.
 var allVersions = []int16{4, 3, 0}
 
-// fallback remembers which versions of ApiVersions a cluster tolerates. Kafka answers an unknown version with an error, but
-// some other services close the connection. The links to a cluster share one fallback. A nil fallback never falls back.
+// fallback remembers which versions of ApiVersions a cluster tolerates. Kafka answers an unknown version with an error, but some
+// other services close the connection. All links to a cluster share one fallback. If a link's fallback is nil, the link does not
+// try older versions after a closed connection.
 type fallback struct {
 	mu         sync.Mutex
 	tolerated  []int16 // the versions that the cluster tolerates: a suffix of allVersions
@@ -90,9 +91,10 @@ func (l *link) start(ctx context.Context, versions []int16) error {
 	return l.logIn(ctx)
 }
 
-// startWithOldest is like start, but tries the versions of ApiVersions from the oldest to the newest, on one connection. It falls
-// back to an older version only if the broker closes a connection that has already worked. So a broker's restart alone does not
-// cause a fallback, which would hide the cluster's features from kcoord.
+// startWithOldest is like start, but tries the versions of ApiVersions from the oldest to the newest, on one connection. If the
+// broker answers one version and then closes the connection at a newer one, the link falls back to the older version. Requiring
+// that first answer keeps a broker's restart from being mistaken for a rejected version. A needless fallback would hide the
+// cluster's features from kcoord.
 func (l *link) startWithOldest(ctx context.Context, versions []int16) error {
 	if err := l.redial(ctx); err != nil {
 		return err
@@ -140,7 +142,7 @@ func (l *link) requestVersions(ctx context.Context, versions []int16) (err error
 		l.close()
 		return fmt.Errorf("upstream: ApiVersions: %w", err)
 	}
-	for i, k := range resp.ApiKeys { // a service may announce a version that it does not tolerate
+	for i, k := range resp.ApiKeys { // after a fallback to an older ApiVersions, cap the announced version: a service may announce one that it cannot handle
 		if k.ApiKey == kmsg.ApiVersions.Int16() && len(versions) < len(allVersions) {
 			resp.ApiKeys[i].MaxVersion = min(k.MaxVersion, versions[0])
 		}

@@ -28,8 +28,7 @@ func (h *Header) Parse(b []byte) (size int) {
 	return h.Size
 }
 
-// ParseTags adds the tagged fields of a flexible header to Size. The result complete is false if b ends within these
-// fields.
+// ParseTags adds the size of a flexible header's tagged fields to h.Size. It returns false if b ends within these fields.
 func (h *Header) ParseTags(b []byte) (complete bool, err error) {
 	d := NewDecoder(b[h.Size:], true)
 	d.SkipTags()

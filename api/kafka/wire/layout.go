@@ -72,21 +72,21 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.AlterShareGroupOffsets:    layout("s [s [i l]]"),
 	kmsg.DeleteShareGroupOffsets:   layout("s [s _]"),
 
-	// These are the requests of the quorum port.
+	// Requests that kcoord answers on its quorum port.
 	kmsg.DescribeQuorum:  layout("[s [i _]]"),
 	kmsg.DescribeCluster: layout("z z@1 z@2"),
 	kmsg.AddRaftVoter:    layout("s i i u [s s h] z@1"),
 	kmsg.RemoveRaftVoter: layout("s i u"),
 	kmsg.UpdateRaftVoter: layout("s i i u [s s h] h h t"),
 
-	// A voter of a quorum of gateways answers these requests.
+	// Requests that a gateway answers in its role as a voter of kcoord's quorum.
 	kmsg.DescribeConfigs:         layout("[z s [s]?] z@1 z@3"),
 	kmsg.AlterReplicaLogDirs:     layout("[s [s [i]]]"),
 	kmsg.DescribeLogDirs:         layout("[s [i]]?"),
 	kmsg.IncrementalAlterConfigs: layout("[z s [s z s]] z"),
 	kmsg.DescribeProducers:       layout("[s [i]]"),
 
-	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later ones.
+	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later versions of these requests.
 	kmsg.Fetch:                   layout("i i i i@3 [s [i l i]]"),
 	kmsg.ListOffsets:             layout("i [s [i l i]]"),
 	kmsg.CreateTopics:            layout("[s i h [i [i]] [s s]] i z@1"),
@@ -142,7 +142,7 @@ func parseFields(text string) (fields []field, rest string) {
 	return fields, text
 }
 
-// parseVersions parses "3" or "-3", and returns the text after it.
+// parseVersions parses a version bound at the start of text: "3" sets f.min, and "-3" sets f.max. It returns the rest of text.
 func (f *field) parseVersions(text string) (rest string) {
 	rest = strings.TrimLeft(text, "-0123456789")
 	number, isMax := strings.CutPrefix(text[:len(text)-len(rest)], "-")

@@ -102,7 +102,7 @@ func (r *Reader) writeArrived(dst io.Writer, prefix []byte, n int) (int, error) 
 	return end - len(prefix), writeError(err)
 }
 
-// writeError marks an error of the destination. It returns nil for nil.
+// writeError wraps err in a WriteError. It returns nil if err is nil.
 func writeError(err error) error {
 	if err == nil {
 		return nil
@@ -129,5 +129,5 @@ func writeAll(dst io.Writer, all ...[]byte) error {
 	return w.Flush()
 }
 
-// recordWriters gather short buffers into one TLS record.
+// recordWriters is a pool of buffered writers. They combine short writes, so that TLS sends them as one record.
 var recordWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}

@@ -14,9 +14,9 @@ type Walker struct {
 	Out       io.Writer // nil: nothing is flushed
 	Lead      []byte    // written before the first flushed byte
 	Left      int       // bytes of the response that are not flushed
-	Pos       int       // how many of these bytes were walked over
+	Pos       int       // how many of the Left bytes were walked over
 	Err       error
-	ChunkSize int // the method Skip flushes the bytes when this many were walked over
+	ChunkSize int // Skip flushes once this many walked bytes have accumulated
 }
 
 // next walks over n bytes and returns them. They are valid until the next call.

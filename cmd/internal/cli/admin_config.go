@@ -56,7 +56,7 @@ func trustOwnCertificate(c *tls.Config, server ssl.Settings) {
 	if err != nil {
 		return
 	}
-	c.InsecureSkipVerify = true // VerifyConnection replaces Go's checks
+	c.InsecureSkipVerify = true // turn off Go's checks; the function below verifies the certificate
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		if !state.PeerCertificates[0].Equal(stores.Certificate()) {
 			return errors.New("x509: it is not the certificate in admin.ssl.keystore.*") // handshakeError looks for the prefix "x509: "

@@ -217,7 +217,7 @@ func OutputStyle(output string) table.Style {
 	return s
 }
 
-// PrintNote prints a line for users. It prints nothing if the output is data.
+// PrintNote prints a line for users. It prints nothing if the output format is JSON or YAML.
 func (a *AdminFlags) PrintNote(text string) error {
 	if a.IsData() {
 		return nil

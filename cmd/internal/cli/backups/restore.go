@@ -65,7 +65,7 @@ func (r *restoreCommand) restoreFile(ctx context.Context, c config.Config) (d su
 
 func (r *restoreCommand) restoreSnapshot(_ context.Context, c config.Config) (d summary, m *datafolder.Membership, err error) {
 	node := int32(c.Quorum.NodeID)
-	if !datafolder.IsFormatted(c.Data) || datafolder.CheckUnused(c.Data) == nil { // otherwise the folder was used before, and stores its node id
+	if !datafolder.IsFormatted(c.Data) || datafolder.CheckUnused(c.Data) == nil { // a new or unused folder needs a node id from the settings; a used one stores its own
 		if node, err = restoredNode(c); err != nil {
 			return d, nil, err
 		}

@@ -122,8 +122,8 @@ func (b *backupStream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// replaceFile writes a temporary file, and renames it to name only when it is complete and synced, and check has succeeded. Only
-// the file's owner may read it.
+// replaceFile writes a temporary file, syncs it and calls check. It renames the file to name only if all of that succeeds. Only
+// the file's owner may read the file.
 func replaceFile(name string, write func(io.Writer) error, check func() error) error {
 	if info, err := os.Stat(name); name == "" || err == nil && !info.Mode().IsRegular() {
 		return usererror.Errorf("%q is not a regular file: name a file, or use - for stdout", name)

@@ -44,8 +44,8 @@ func (c *checker) needsCertificates() bool {
 	return c.config.AdminSSL.HasKeystore() && c.config.AdminSSL.ChecksClients()
 }
 
-// operators warns if the person who ran "sudo -u kcoord kcoord check" may not use the admin API without sudo. It skips this test
-// when it runs as root, because it then cannot tell which user kcoord runs as.
+// operators checks whether the person who ran "sudo -u kcoord kcoord check" can use the admin API without sudo, and warns if not.
+// It skips the test if the command runs as root, because the command then cannot tell which user kcoord runs as.
 func (c *checker) operators() {
 	if name, group := os.Getenv("SUDO_USER"), localuser.OperatorGroup(); name != "" && group != "" && os.Geteuid() != 0 {
 		person, err := user.Lookup(name)

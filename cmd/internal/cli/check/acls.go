@@ -36,8 +36,8 @@ var (
 // Coverage shows on which topics, groups or transactional ids a principal has a right. A missing right is easy to overlook: the
 // broker leaves the resource out of its lists, without an error.
 type Coverage struct {
-	// HasDefault is true if the principal has the right on a resource that has no ACLs of its own. If it is false, the other
-	// fields are empty, and adding an ACL on all resources locks nobody out.
+	// HasDefault is true if the principal has the right on a resource that has no ACLs of its own. If HasDefault is false, the
+	// other fields are empty. Such resources are then not open to everyone, so adding an ACL on all resources locks nobody out.
 	HasDefault bool
 	// IsOpen is true if the principal seems to have the right through allow.everyone.if.no.acl.found, and not through an ACL on
 	// all resources. In that case, any ACL for another user takes the right away. IsOpen is also true for a super user.
@@ -114,7 +114,8 @@ func isWildcard(r kmsg.DescribeACLsResponseResource) bool {
 	return r.ResourceName == "*" && r.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral
 }
 
-// exceptions tests one name for each pattern that has ACLs.
+// exceptions returns the names and prefixes in acls on which the principal lacks the right. To test a prefix, it asks the broker
+// about a random name with that prefix.
 func (s Scope) exceptions(b access.Broker, acls []kmsg.DescribeACLsResponseResource) (found []Exception, err error) {
 	names := make([]string, len(acls))
 	for i, r := range acls {
@@ -149,9 +150,9 @@ func (s Scope) denies(r kmsg.DescribeACLsResponseResource, principal string) boo
 	})
 }
 
-// looksOpen detects allow.everyone.if.no.acl.found for a principal that is not a super user. The setting allows every operation
-// on a resource without ACLs. So looksOpen tests rights that ACLs hardly ever grant, such as the right to create tokens for any
-// user.
+// looksOpen guesses whether allow.everyone.if.no.acl.found is on. That setting allows every operation on a resource without ACLs.
+// So looksOpen tests rights that ACLs hardly ever grant, such as the right to create tokens for any user. The guess is useless
+// for a super user, who has all rights anyway.
 func (s Scope) looksOpen(b access.Broker) (bool, error) {
 	if allowed, err := access.Allowed(b, s.unneeded, randomName()); err != nil || !allowed {
 		return false, err

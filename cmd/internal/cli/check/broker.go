@@ -33,7 +33,7 @@ func (c *checker) settings(ctx context.Context) {
 	}
 	values := valuesOf(of)
 	for _, e := range of.Configs {
-		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka may hide this plugin setting, so only "false" rules it out
+		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka may hide the value of this plugin setting, so assume that it is on unless the value is "false"
 			c.mayAllowEveryone = e.MaybeValue() != "false"
 		}
 	}
@@ -59,8 +59,8 @@ func (c *checker) settings(ctx context.Context) {
 	c.differences(ctx, values)
 }
 
-// differences compares kcoord's settings with those of all brokers. The argument own has the settings of the broker c.node, which
-// the caller has already read.
+// differences compares kcoord's settings with those of all brokers. The caller has already read the settings of one broker,
+// c.node, and passes them in the argument own.
 func (c *checker) differences(ctx context.Context, own map[string]string) {
 	brokers := config.Brokers{Values: map[int32]map[string]string{c.node: own}}
 	var others []int32
@@ -71,7 +71,7 @@ func (c *checker) differences(ctx context.Context, own map[string]string) {
 	}
 	var configs kadm.ResourceConfigs
 	if len(others) > 0 {
-		configs, _ = c.admin.DescribeBrokerConfigs(ctx, others...) // the brokers that failed are missing
+		configs, _ = c.admin.DescribeBrokerConfigs(ctx, others...) // after an error, configs lacks the brokers that failed
 	}
 	var silent []string
 	for _, node := range others {

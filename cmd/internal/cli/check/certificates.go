@@ -70,7 +70,7 @@ func (c *checker) clientCertificates(ctx context.Context, l config.Listener, add
 		c.add(Fail, "%v.", err)
 		return
 	}
-	if c.hasUnmovedListener { // the broker trusts the issuer only after its listener has moved to the upstream address
+	if c.hasUnmovedListener { // skip the test connection: the broker trusts kcoord's issuer only once it listens at the upstream address
 		return
 	}
 	a.TLS = func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {
@@ -93,8 +93,8 @@ func (c *checker) clientCertificates(ctx context.Context, l config.Listener, add
 	}
 }
 
-// issueSample issues a certificate that resembles own, the certificate of kcoord's account. The broker's mapping rules may refuse
-// other subjects. The argument own may be nil.
+// issueSample issues a test certificate that resembles the certificate of kcoord's account. It copies the subject, because the
+// broker's principal mapping rules may refuse other subjects. The argument own is the account's certificate, or nil.
 func issueSample(u config.Upstream, own *x509.Certificate) (*tls.Certificate, error) {
 	issuer, err := ssl.OpenIssuer(u.Issuer, u.IssuedValidity)
 	if err != nil {

@@ -1,8 +1,8 @@
-// Package check finds what would keep kcoord from working in front of a broker, and explains it in plain words. It
-// changes nothing at the broker. On the disk it writes only a temporary file.
+// Package check finds what would keep kcoord from working in front of a broker, and explains it in plain words. It changes
+// nothing at the broker. On the disk it writes only a temporary file.
 //
-// Two results are inexact. The number of the broker's groups includes the mirror's copies, and a stopped sidecar can be
-// reported as missing.
+// Two results are inexact. The number of the broker's groups includes kcoord's groups whose offsets kcoord has copied to the
+// broker. And a stopped sidecar can be reported as missing.
 package check
 
 import (

@@ -28,7 +28,7 @@ func (c *checker) connect(ctx context.Context) bool {
 	}
 	c.account = a
 	if behind, err := netip.ParseAddrPort(c.conn.Addr); err == nil && c.config.TakesPort {
-		c.conn.LocalIP = behind.Addr() // after the broker has moved to loopback, it sees kcoord at this address, so check limits and ACLs for it
+		c.conn.LocalIP = behind.Addr() // check limits and ACLs for this IP address: kcoord will connect from it once the broker listens on loopback
 	}
 	if err := c.openAdmin(a); err != nil {
 		c.conn.Close()
@@ -72,7 +72,7 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 			return conn, a
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
-			if u.Shared != nil { // do not name addr, because the login may have gone to the broker's old port
+			if u.Shared != nil { // do not name addr in the finding: the login may have gone to the port that the broker uses until kcoord takes it over
 				addr = "this machine's broker"
 				note += " Check that the account exists there, and that kcoord has its password."
 			}
@@ -89,8 +89,8 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 	return nil, a
 }
 
-// openAdmin creates a client for the whole cluster. A broker that is already configured for kcoord advertises kcoord's
-// address, so connections to that address must go to the broker instead.
+// openAdmin creates a client for the whole cluster. A broker that is already configured for kcoord advertises kcoord's address.
+// When the client dials that address, it connects directly to the broker, and bypasses kcoord.
 func (c *checker) openAdmin(a upstream.Account) (err error) {
 	brokers, others, local := c.conn.Metadata.Brokers, a, ""
 	if len(brokers) == 0 {

@@ -23,8 +23,8 @@ func (c *checker) coordinatorBrokers(ctx context.Context, s *survey) {
 	}
 }
 
-// sidecarsAreReady reports whether the internal topics can move to the coordinator brokers. If the topics moved before the
-// sidecars are fully set up, the groups and transactions would stop, or have two coordinators.
+// sidecarsAreReady reports whether the internal topics can move to the coordinator brokers. The sidecars must be fully set up
+// first. Otherwise groups and transactions would stop working, or would have two coordinators.
 func (c *checker) sidecarsAreReady(ctx context.Context, s *survey) bool {
 	coordinators, before := s.brokers.where(hasSidecar), len(c.found)
 	c.ownListeners(s.own)
@@ -44,10 +44,10 @@ func (c *checker) ownListeners(own *broker) {
 	for _, l := range c.config.Listeners {
 		isAdvertised := slices.Contains(slices.Collect(maps.Values(own.listeners().Advertised)), advertisedBy(l))
 		if i := slices.IndexFunc(c.fronts, func(f front) bool { return f.Name == l.Name }); i >= 0 {
-			id, ok := c.fronts[i].own() // this also shows that the upstream is the right listener
+			id, ok := c.fronts[i].own() // a match also shows that the upstream of l is the correct listener of the broker
 			isAdvertised = ok && id == own.id
 		} else if !hasSettings(own) {
-			continue // brokerListeners reports this
+			continue // brokerListeners reports that the broker's settings cannot be read
 		}
 		if isAdvertised {
 			c.add(OK, "Broker %d advertises kcoord's address, %s.", own.id, advertisedBy(l))

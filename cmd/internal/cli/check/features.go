@@ -11,7 +11,8 @@ import (
 	mv "github.com/kcoord/kcoord/metadataversion"
 )
 
-// AskKcoord asks the running kcoord whether the cluster's features suffice for it. It returns nil if it gets no answer.
+// AskKcoord asks the running kcoord whether the cluster has the features that kcoord needs. It returns nil if kcoord does not
+// answer.
 type AskKcoord func(context.Context) *adminpb.ClusterFeatures
 
 // clusterFeatures warns if the cluster has turned off a feature that kcoord's groups or transactional ids need.

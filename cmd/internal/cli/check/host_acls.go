@@ -37,7 +37,7 @@ func (c *checker) hostACLs(context.Context) {
 		level           Level
 	}
 	own := c.conn.LocalIP
-	if c.config.TakesPort { // after its move to the upstream address, the broker will see kcoord at that IP address
+	if c.config.TakesPort { // once the broker listens at the upstream address, kcoord's connections will come from the IP of that address
 		own = netip.MustParseAddrPort(c.config.Listeners[0].Upstream.Servers[0]).Addr() // config has validated it
 	}
 	var findings []finding
@@ -49,7 +49,7 @@ func (c *checker) hostACLs(context.Context) {
 		}
 		f := finding{fmt.Sprintf("ACLs %s %q from host %s", verb, a.Principal, a.Host), c.effectOf(set, a, own), Warn}
 		if c.hasUnmovedListener && (a.IsDenial && a.AppliesAt(own) || !a.IsDenial && set.IsLostAt(a, own)) {
-			f.level = Fail // kcoord init must stop, because the move would lock clients out
+			f.level = Fail // stop kcoord init: this ACL would lock clients out once kcoord takes over the broker's port
 		}
 		if rights[f] == nil {
 			findings = append(findings, f)

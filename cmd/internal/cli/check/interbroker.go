@@ -60,7 +60,7 @@ func (c *checker) leadsThroughSidecar(ctx context.Context, own, b *broker, name 
 	if b == own && (isServedHere || !own.answer.isKcoord()) {
 		return isServedHere, nil
 	}
-	if !isServedHere { // a running sidecar may have more listeners than the settings of this check
+	if !isServedHere { // the running sidecar may still serve this listener, because its settings may differ from those being checked
 		l = config.Listener{Protocol: b.protocolOf(name), Upstream: c.config.Account}
 	}
 	a := probe(ctx, b.withHost(b.listeners().Advertised[name]), account.ThroughSidecar(l.Upstream, l))
@@ -104,7 +104,7 @@ func (c *checker) interBrokerSettings(own *broker, name string) (advice, setting
 		protocols = append(protocols, l.Name+":"+string(l.Protocol))
 	}
 	withPort := func(address string) string {
-		host, _, _ := net.SplitHostPort(address) // kcoord or the broker has validated it
+		host, _, _ := net.SplitHostPort(address) // kcoord or the broker has validated the address
 		return net.JoinHostPort(host, "PORT")
 	}
 	upstream, protocol := own.withHost(own.listeners().Advertised[name]), own.protocolOf(name)

@@ -31,7 +31,8 @@ func (l layout) verification() string {
 	return "false"
 }
 
-// sidecars recognizes the layout, and checks which brokers have a sidecar.
+// sidecars checks which brokers have a sidecar. It also sets c.layout, which tells whether all brokers need one or only the
+// coordinator brokers.
 func (c *checker) sidecars(ctx context.Context) {
 	s := c.survey(ctx)
 	switch {
@@ -62,7 +63,7 @@ func (c *checker) sidecars(ctx context.Context) {
 	}
 	if without := s.brokers.where(isDataBroker).where(hasInternalReplica); without != nil && c.verifiesForBrokers(s.own) {
 		level := Fail
-		if leavesNewNames(c.config) { // the broker still owns new groups, so a roll-out to all brokers may be under way
+		if leavesNewNames(c.config) { // new groups are still left to the brokers, so the operator may be in the middle of adding sidecars
 			level = Warn
 		}
 		c.add(level, "These brokers have replicas of %s, but advertise no sidecar: %s. Each of them can coordinate groups in kcoord's place. Give them sidecars, and name those in their advertised.listeners. "+

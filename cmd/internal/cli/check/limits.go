@@ -29,7 +29,7 @@ func (c *checker) limits(ctx context.Context) {
 		}
 	}
 	before := len(c.found)
-	configs, _ := c.admin.DescribeBrokerConfigs(ctx, nodes...) // the check of the settings reports errors
+	configs, _ := c.admin.DescribeBrokerConfigs(ctx, nodes...) // checker.settings and checker.differences report unreadable settings
 	isComplete := len(configs) == len(nodes)
 	for _, of := range configs {
 		isComplete = isComplete && of.Err == nil

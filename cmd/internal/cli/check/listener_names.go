@@ -73,8 +73,8 @@ func (c *checker) unlistedBrokers(all *kmsg.MetadataResponse) (ids []int32) {
 			}
 		}
 	}
-	// If the cluster has no topics, only the controller id in a Metadata response can reveal a broker that the response does not
-	// list. Kafka picks that id at random among the running brokers, so ask many times.
+	// Look for running brokers that the Metadata response omits. Without topics, only the response's controller id can reveal
+	// such a broker. Kafka picks that id at random among the running brokers, so ask many times.
 	const samples = 50
 	for i := 0; len(all.Topics) == 0 && i < samples; i++ {
 		m, err := c.metadata([]kmsg.MetadataRequestTopic{})

@@ -72,7 +72,7 @@ func probe(ctx context.Context, address string, u config.Upstream) answer {
 // listener checks the brokers' listener that is the upstream of kcoord's listener l.
 func (c *checker) listener(ctx context.Context, l config.Listener) {
 	refusal := Fail
-	if l.GatewayListen.Empty() { // a sidecar needs a login only at its account's listener, so a refusal is only a warning
+	if l.GatewayListen.Empty() { // a refused login is only a warning for a sidecar, which needs to log in only at the listener of kcoord's account
 		refusal = Warn
 	}
 	conn, a := c.logIn(ctx, l.Upstream, refusal)
@@ -92,8 +92,9 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 	}
 }
 
-// nodeID checks that a sidecar can tell which broker it belongs to. That can fail when kcoord's account connects to a listener
-// that no client uses.
+// nodeID checks that a sidecar can tell which broker it belongs to. Normally that is the broker that advertises the sidecar's
+// address. But if no client uses the listener of kcoord's account, the sidecar must find its broker by the address that it
+// connects to.
 func (c *checker) nodeID(context.Context) {
 	brokers := c.conn.Metadata.Brokers
 	if _, isShared := account.SharedListener(c.config); isShared || !c.config.GatewayListen.Empty() || c.config.NodeID >= 0 || len(brokers) == 1 {

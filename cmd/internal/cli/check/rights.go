@@ -93,8 +93,8 @@ func (c *checker) warnOfExceptions(r accountRight, missing []Exception) {
 const openBroker = "The broker seems to have allow.everyone.if.no.acl.found=true. Unless kcoord's account is a super user, it loses each topic that gets an ACL, " +
 	"and commits for that topic fail. So grant it Read on each topic or prefix that has ACLs, but not on all topics: that would lock other users out."
 
-// exceptions reports the topics and prefixes on which kcoord's account lacks Describe or Read. These resources already have ACLs,
-// so adding a grant for kcoord takes no access away from other users.
+// exceptions adds findings for the topics and topic prefixes on which kcoord's account lacks Describe or Read. It is safe to
+// recommend a grant for them: they already have ACLs, so one more ACL takes no access away from other users.
 func (c *checker) exceptions(describe, read []Exception) {
 	var denied, literal, prefixed []Exception
 	all := slices.Concat(describe, read)
@@ -157,8 +157,8 @@ func (c *checker) mayWriteMarkers() (bool, error) {
 	if allowed, err := access.Allowed(c.conn, access.ClusterAction, access.Cluster); allowed || err != nil {
 		return allowed, err
 	}
-	// Newer brokers also accept markers from an account with the right Alter, so try an actual WriteTxnMarkers request. This is
-	// the last resort, because the broker logs its denial as an error.
+	// Newer brokers also accept markers from an account with the right Alter, so try an actual WriteTxnMarkers request. Try it
+	// last, because the broker logs an error if it denies the request.
 	resp, err := c.conn.Ask(&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "kcoord-check", Partitions: []int32{math.MaxInt32}}},
 	}}})

@@ -8,7 +8,7 @@ import (
 // iamActions maps each ACL to the equivalent actions of an IAM policy. Unlike Kafka's operations, an IAM action never implies
 // Describe.
 var iamActions = []struct {
-	operation, flag string // as for kafka-acls.sh
+	operation, flag string // the ACL's operation, and the flag of kafka-acls.sh that selects its resource
 	actions         []string
 }{
 	{"Describe", onCluster, []string{"DescribeCluster"}},
@@ -29,7 +29,7 @@ const noIAMAction = "kcoord knows no IAM action for this right."
 // iamAdvice says how to grant a right to an IAM account of Amazon MSK, for which MSK ignores ACLs. The arguments are those of
 // addGrant.
 func iamAdvice(operation, resource string) string {
-	if operation == "ClusterAction" { // see KIP-1037
+	if operation == "ClusterAction" { // the account needs ClusterAction to write markers; since KIP-1037, Alter allows that too
 		return noIAMAction + " Kafka 3.8 and later also accept Alter, so kafka-cluster:AlterCluster with kafka-cluster:DescribeCluster may work. " +
 			"That is not tested with MSK."
 	}

@@ -57,16 +57,16 @@ func couldListen(address string) error {
 	return nil
 }
 
-// movedBrokers checks which brokers have moved to loopback, and so have handed their ports to sidecars. Their advertised
-// addresses do not show that.
+// movedBrokers checks which brokers have handed their ports to sidecars, and now listen on a loopback address. A broker's
+// advertised addresses stay the same when it moves, so they do not reveal the move.
 func (c *checker) movedBrokers(ctx context.Context, s *survey) {
 	unmoved := s.brokers.where(func(b *broker) bool { return b.isOwn && c.hasUnmovedListener || isDataBroker(b) })
-	isInUse := func(b *broker) bool { // ignore this sidecar's broker until kcoord has run here: kcoord init must succeed before that broker moves
+	isInUse := func(b *broker) bool { // this sidecar's broker counts only after kcoord has run here; otherwise kcoord init, which precedes the broker's move to loopback, would fail
 		return (hasInternalReplica(b) || hasUserPartitions(b)) && (!b.isOwn || datafolder.IsUsed(c.config.Data))
 	}
 	if unmoved != nil {
 		level := Warn
-		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // kcoord already owns new groups or transactional ids, so the roll-out should be complete
+		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // new groups or transactional ids already go to kcoord, so all brokers in use should have moved by now
 			level = Fail
 		}
 		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. Run kcoord init on their machines if they have no sidecar yet. Then move these brokers to loopback, one at a time.", unmoved)

@@ -40,7 +40,7 @@ type survey struct {
 	brokers  brokers // sorted by id; includes brokers that are down, if they have a replica
 	topics   []internalTopic
 	unlisted []int32 // see unlistedBrokers
-	// topicsErr tells why the brokers' userTopics are unknown, or is nil.
+	// topicsErr is the error of listing all topics, or nil. After an error, broker.userTopics is not filled.
 	topicsErr error
 }
 
@@ -133,7 +133,8 @@ func (c *checker) survey(ctx context.Context) *survey {
 		for i, a := range f.probeAll(ctx) {
 			b := get(f.brokers[i].NodeID)
 			b.host = f.brokers[i].Host
-			// Even if the broker itself answers on one listener, it may have a sidecar on another one.
+			// A broker may answer directly on one listener and have a sidecar on another. So keep an answer from kcoord,
+			// whichever listener it came from.
 			if !b.answer.isKcoord() && (a.isKcoord() || a.err != nil) {
 				b.answer = a
 			}
@@ -149,7 +150,7 @@ func (c *checker) survey(ctx context.Context) *survey {
 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	configs, _ := c.admin.DescribeBrokerConfigs(ctx, live...) // the brokers that failed are missing
+	configs, _ := c.admin.DescribeBrokerConfigs(ctx, live...) // after an error, configs lacks the brokers that failed
 	for _, id := range live {
 		if of, err := configs.On(strconv.Itoa(int(id)), nil); err == nil && of.Err == nil {
 			byID[id].settings = valuesOf(of)
@@ -169,8 +170,8 @@ func (f front) probeAll(ctx context.Context) []answer {
 	return answers
 }
 
-// readReplicas asks for the internal topics by name, because the list of all topics hides those that the account may
-// not describe.
+// readReplicas records which brokers have replicas of internal topics and of user topics. It asks for the internal topics by
+// name, because the list of all topics omits any topic that the account may not describe.
 func (c *checker) readReplicas(s *survey, get func(id int32) *broker) {
 	for _, name := range internalTopics {
 		t := c.readInternalTopic(name)
