@@ -14,8 +14,8 @@ import (
 // clockSkew is how far the clock of this machine may be behind the clock from which a time was copied.
 const clockSkew = 5 * time.Second
 
-// ParseTime parses the value of a flag that takes a time. Only --until may be in the future. In other flags, a future time is
-// usually a local time that was typed without its zone.
+// ParseTime parses the value of a flag that takes a time. It refuses a time in the future, except for --until. Such a time is
+// usually a mistake: the user has typed a local time without its zone, and it was read as UTC.
 func ParseTime(flag, value string, now time.Time) (time.Time, error) {
 	at, err := timearg.Parse(value, now)
 	switch {
@@ -35,8 +35,9 @@ func ParsePast(flag, value string, now time.Time) (millis int64, _ error) {
 	return max(at.UnixMilli(), 1), err
 }
 
-// EarlierNow returns the current time of this machine, or that of kcoord if it is earlier. If a reset counts back a duration from
-// this time, it skips no record as long as one of the two clocks is right.
+// EarlierNow returns the current time by this machine's clock or by the kcoord server's, whichever is earlier. An offset reset
+// such as "one hour back" counts from this time. If one of the two clocks is wrong, the reset may go back too far, but it skips
+// no record.
 func (a API) EarlierNow(ctx context.Context) (time.Time, error) {
 	now := time.Now()
 	node, err := Call(ctx, a.DescribeNode, &adminpb.DescribeNodeRequest{})

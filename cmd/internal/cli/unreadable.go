@@ -12,9 +12,9 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// PrintQuarantined prints resp if the flags ask for machine-readable output. Otherwise it prints a paragraph for each record,
-// because a table would be too narrow for the descriptions. The keys of the map records are ids, and noun says what kind of thing
-// they identify.
+// PrintQuarantined prints resp if the flags ask for machine-readable output. Otherwise it prints a paragraph for each unreadable
+// record, because a table would be too narrow for the descriptions. The map is keyed by id, and noun names the kind of id, such
+// as "group".
 func (a *AdminFlags) PrintQuarantined(resp proto.Message, noun string, records map[string][]*adminpb.UnreadableRecord) error {
 	if a.IsData() {
 		return a.PrintData(resp)

@@ -22,9 +22,8 @@ type limit struct {
 	// unknown is the value that kcoord uses until a broker has answered. It is empty if the default cannot harm a client
 	// meanwhile.
 	unknown string
-	// whileUnknown tells the user the effect of the value in the field unknown, such as "No offset expires". It is set only for
-	// retention times. For these, kcoord keeps that value until all brokers have reported their own, and not just the first
-	// broker.
+	// whileUnknown tells the user what happens while kcoord uses limit.unknown, such as "No offset expires". It is set only for
+	// retention times. For a retention time, kcoord uses limit.unknown until every broker has reported its value.
 	whileUnknown string
 }
 
@@ -56,8 +55,8 @@ func higherOrNone() limit {
 	return limit{direction: "higher", exceeds: func(a, b string) bool { return size(a) > size(b) }}
 }
 
-// allowing returns the limit for a setting whose value lists what is allowed. The default of such a setting allows everything
-// that kcoord supports.
+// allowing returns the limit for a setting that enables features, such as assignors. The function things lists the features that
+// a value enables. The default of such a setting enables everything that kcoord supports.
 func allowing(things func(value string) []string) limit {
 	return limit{exceeds: func(a, b string) bool {
 		return slices.ContainsFunc(things(a), func(thing string) bool { return !slices.Contains(things(b), thing) })
@@ -113,8 +112,8 @@ func (b Brokers) groupBatchBytes() (most int) {
 	return cmp.Or(b.OffsetsBatchBytes, most)
 }
 
-// lowestMaxIdle returns the lowest connections.max.idle.ms of all brokers, or 0 if one of them does not show the setting. The
-// result is at most Kafka's default, because a firewall may end idle connections too.
+// lowestMaxIdle returns the lowest connections.max.idle.ms of all brokers, or 0 if one of them does not show the setting. It caps
+// the result at Kafka's default of ten minutes: even if the brokers keep idle connections for longer, a firewall may close them.
 func (b Brokers) lowestMaxIdle() time.Duration {
 	if b.IsPending || b.IsRefused || len(b.Values) == 0 {
 		return 0
@@ -217,7 +216,7 @@ type Difference struct {
 	Key        string
 	Text       string // names the value in effect, its source, and the values of the brokers; it has no final period
 	IsStricter bool   // a broker allows something that kcoord does not
-	IsHidden   bool   // a broker does not show its value, so Text only says what follows from that
+	IsHidden   bool   // a broker does not show its value, so Text gives no values, but the consequence and a remedy
 }
 
 // Differences compares kcoord's settings with those of the brokers. For each setting, it skips the brokers that lack it.

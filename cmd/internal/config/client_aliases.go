@@ -10,8 +10,8 @@ import (
 type clientAlias struct {
 	name string
 	key  string // the key of a Java client that it sets
-	// rivals are other keys that set the same thing as key. The alias is ignored if key or a rival is set, as in a file that
-	// serves both Java and librdkafka.
+	// rivals are other keys that set the same thing as the field key. If that key or a rival has a value, kcoord ignores the
+	// alias. That happens in a file that is written for both Java and librdkafka.
 	rivals []string
 	// options converts the alias's value into the options of a JAAS entry. It is used only if the field key is jaasKey.
 	options func(value string) string
@@ -40,8 +40,8 @@ var clientAliases = []clientAlias{
 	{name: "https.ca.pem", key: jaasKey, options: func(pem string) string { return jaasOption("ssl.truststore.certificates", pem) }},
 }
 
-// meaningOf maps a key in a client's file to the setting of kcoord's account. The result's field key is empty if the account has
-// no such setting. meaningOf also accepts kcoord's own keys with the prefix "upstream.".
+// meaningOf finds the setting of kcoord's account that a key in a client's file stands for. If there is none, it returns a
+// clientAlias with an empty key. meaningOf also accepts kcoord's own keys with the prefix "upstream.".
 func meaningOf(name string) clientAlias {
 	if i := slices.IndexFunc(clientAliases, func(a clientAlias) bool { return a.name == name }); i >= 0 {
 		return clientAliases[i]
@@ -86,7 +86,8 @@ func extensionOptions(list string) (options string) {
 	return options
 }
 
-// unsecuredTokenOptions converts the description of a token without a signature, such as "principal=admin scope=a,b".
+// unsecuredTokenOptions converts librdkafka's sasl.oauthbearer.config to the options of a JAAS entry. The value describes an
+// unsigned token, such as "principal=admin scope=a,b".
 func unsecuredTokenOptions(description string) (options string) {
 	values := map[string]string{}
 	for pair := range strings.FieldsSeq(description) {

@@ -55,8 +55,8 @@ func accountKeysIn(settings []Setting) map[string]bool {
 }
 
 // readClientFile reads the properties file of a Kafka client. Like Kafka's tools, it does not check the keys that the security
-// protocol does not use. isSetElsewhere holds the keys that other sources set. These keys override the file's librdkafka keys and
-// its broker addresses.
+// protocol does not use. isSetElsewhere holds the keys that other sources set. The file cannot set the broker addresses if they
+// are in isSetElsewhere, and it cannot set any of those keys under a librdkafka name.
 func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, err error) {
 	f = clientFile{name: name, isSet: maps.Clone(isSetElsewhere), account: Upstream{Protocol: Plaintext}}
 	f.entries, err = textReader{}.readProperties(name, os.Environ(), func(key string) bool { return meaningOf(key).key != "" })
@@ -90,7 +90,8 @@ func readClientFile(name string, isSetElsewhere map[string]bool) (f clientFile, 
 }
 
 // readingOrder ranks the keys of a client's file. The security protocol and the SASL mechanism come first, because they decide
-// which other keys are used. Aliases come last, so that an empty value of Java's key cannot overwrite them.
+// which other keys are used. librdkafka's names come last. Otherwise an empty value under Java's name for the same setting could
+// overwrite their value.
 func readingOrder(s Setting) int {
 	switch meaningOf(s.Key).key {
 	case protocolKey:

@@ -22,16 +22,16 @@ type Config struct {
 	Advertise string // address that clients get for kcoord; if empty, it is Listen
 	Admin     string // address of the gRPC admin API; "" if off
 	HTTP      string // address for metrics and health checks; "" if off
-	HasPage   bool   // the HTTP port serves the page, too
+	HasPage   bool   // the HTTP port also serves kcoord's web page
 	Data      string // data folder; "" if not set
-	ClusterID string // the Kafka cluster that the data folder belongs to; if empty, it is the one that the folder names
+	ClusterID string // id of the Kafka cluster that kcoord may serve; if empty, the first cluster served from this data folder
 	Upstream  string // address of the broker, or a comma-separated list for a gateway
 	Upstreams []string
 
 	GatewayListen    Ports // a port for each broker of the cluster; empty for a sidecar
 	GatewayAdvertise Ports // addresses that clients get for the brokers; by default those of GatewayListen
 
-	TakesPort  bool   // a sidecar holds its listeners' ports only while the broker listens at their upstream addresses
+	TakesPort  bool   // the sidecar takes over the broker's client ports, and holds each only while the broker listens at its upstream address
 	BrokerUser string // the name or number of the user that a sidecar's broker runs as; "" if not set
 
 	// Listeners is empty only if WatchesOnly is set. The fields Listen, Advertise and the gateway's ports above describe the
@@ -132,12 +132,14 @@ type Sources struct {
 	Properties string    // path of a properties file, or ""
 	Defaults   []Setting // settings that replace the defaults of some keys; their Source is ""
 	// CommandConfig is the path of a Kafka client's properties file, or "". The file configures kcoord's account at the brokers.
-	// In general, only flags override its values. But any other source overrides its broker addresses and its librdkafka keys.
+	// Flags override all of its values. The other sources override only its broker addresses and the values that it sets under
+	// librdkafka's names.
 	CommandConfig string
 	// WatchesOnly means that kcoord has no clients. The settings of their listeners then have no effect.
 	WatchesOnly bool
-	// MustStart turns two errors in files into warnings, because a broker stays down while its sidecar cannot start. A value that
-	// is not UTF-8 is then read as Latin-1, and a value in YAML may begin with * although it has no quotes.
+	// MustStart makes Load accept two mistakes in files with a warning. It reads a value that is not UTF-8 as Latin-1, and it
+	// accepts an unquoted YAML value that begins with *. Refusing them would keep a sidecar from starting, and so keep its broker
+	// down.
 	MustStart bool
 }
 

@@ -13,7 +13,8 @@ var (
 	// shellVariable matches variables that a shell or a template has failed to expand. It does not match names such as
 	// $ConnectionString and Outer$Inner, which are meant literally.
 	shellVariable = regexp.MustCompile(`\$[A-Z_][A-Z0-9_]+\b|\$[({]|%[A-Z_]{3,}%|\{\{`)
-	// A password may contain any characters, so it counts as a variable only if the whole value looks like one.
+	// secretVariable replaces shellVariable for secrets. A password may contain any characters, so it counts as an unexpanded
+	// variable only if the whole password looks like one.
 	secretVariable = regexp.MustCompile(`(^|")\$\{?[A-Z_][A-Z0-9_]+\}?("|$)`)
 	wildcardHost   = regexp.MustCompile(`\*[:.]`)
 

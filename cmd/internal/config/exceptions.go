@@ -12,15 +12,17 @@ import (
 // exception is an entry NAME=POLICY. The policy is in lower case.
 type exception struct{ name, policy string }
 
-// errSpaces is the error for an entry such as "a = allow". The spaces cannot be trimmed, because an id may end with a space.
+// errSpaces is the error for an entry with spaces around =, such as "a = allow". The parser cannot just trim them, because the
+// name before = is an id, which may really end with a space.
 var errSpaces = errors.New("remove the spaces around =")
 
 var (
 	anyPolicy = regexp.MustCompile(`(?i)=(allow|warn|deny)`)
-	// A space also ends an exception, because YAML folds lines into spaces.
+	// endOfException matches the policy and the separator at the end of a NAME=POLICY entry. The separator may be a space,
+	// because YAML joins lines with spaces.
 	endOfException = regexp.MustCompile(anyPolicy.String() + `[,\s\pZ]`)
-	// foldedEntry matches two entries that have merged into one name. That happens if the first has a misspelled policy, and YAML
-	// joins their lines.
+	// foldedEntry matches a NAME that really consists of two NAME=POLICY entries. That happens if YAML joins their lines, and the
+	// first entry's policy is misspelled, so that the parser misses the end of that entry.
 	foldedEntry = regexp.MustCompile(`=\s*\w+\s`)
 	// patternSigns matches signs that a name is a regular expression: a repeated character class, as in .* and [0-9]+, or
 	// parentheses that contain |, [ or \.
@@ -76,7 +78,7 @@ func groupPattern(name string) *regexp.Regexp {
 // doubtExceptions looks for an entry in the list that probably does not match the names that its author meant. It returns an
 // explanation for the first such entry, or "".
 func doubtExceptions(list string, hasPatterns bool) string {
-	exceptions, _ := parseExceptions(list) // an invalid list gets an error instead
+	exceptions, _ := parseExceptions(list) // the check of the setting's value reports an invalid list
 	for i, e := range exceptions {
 		var doubt string
 		switch {

@@ -1,7 +1,8 @@
 package config
 
 // FeaturesScope is the setting features.scope. It decides whether the tool kafka-features acts on the Kafka cluster's features or
-// only on kcoord's. The argument prefersCluster of its methods must be upgrade.Finalized.PrefersCluster.
+// only on kcoord's. For the value "auto", the methods follow their parameter prefersCluster. Callers must pass
+// upgrade.Finalized.PrefersCluster there.
 type FeaturesScope string
 
 const (

@@ -63,7 +63,7 @@ func (k *Key) apply(c *Config, s Setting) error {
 	if cause == nil {
 		return nil
 	}
-	if errors.As(cause, &entryError{}) && s.written == "" && s.unresolved == "" { // the cause quotes the entry, so show it only if no placeholder can have inserted a secret
+	if errors.As(cause, &entryError{}) && s.written == "" && s.unresolved == "" { // an entryError quotes a part of the value, so show it only if no placeholder can have put a secret there
 		return fmt.Errorf("config: %s %s: %w", s.Key, s.Source, cause)
 	}
 	value := k.shown(cmp.Or(s.written, s.Value))

@@ -67,8 +67,8 @@ func parseLegacyGroups(c *Config, s string) error {
 	return nil
 }
 
-// unescapeGroup reverses membercheck.Escape. An entry that was copied from kcoord's advice thus counts as an exact group id,
-// which wins over patterns.
+// unescapeGroup returns the group id from which membercheck.Escape has made the entry name, if there is one. kcoord suggests such
+// entries to the operator. They may look like patterns, but must count as exact group ids, which take precedence over patterns.
 func unescapeGroup(name string) (id string, isEscaped bool) {
 	if topicregex.Check(name) != nil { // check the size first, because package regexp would compile far larger patterns than kcoord allows
 		return "", false

@@ -48,8 +48,8 @@ func findKey(name string) (k *Key, canonical string) {
 	if !isForListener || len(name) > maxKeyBytes {
 		return byName[name], name
 	}
-	for i, r := range rest { // try each dot, because a listener's name may contain one: in the environment, SASL_SSL becomes sasl.ssl
-		if r != '.' || strings.HasPrefix(rest[i+1:], listenerPrefix) { // repeated prefixes would take exponential time
+	for i, r := range rest { // any dot may end the listener's name: a name such as SASL_SSL becomes sasl.ssl when it is read from a variable
+		if r != '.' || strings.HasPrefix(rest[i+1:], listenerPrefix) { // skip a second listenerPrefix, because the recursion could take exponential time
 			continue
 		}
 		if k, _ := findKey(rest[i+1:]); k != nil && k.isPerListener() {
@@ -177,7 +177,7 @@ func (c *Config) applyShortForm(shortKey, listKey string, address *string) error
 	switch hasList := list.Value != ""; {
 	case value == "", value == *address, hasList && short.precedence < list.precedence:
 		return nil
-	case hasList && shortKey == "listen" && strings.HasPrefix(short.Source, inEnvironment): // the list wins, because the container image always sets KCOORD_LISTEN
+	case hasList && shortKey == "listen" && strings.HasPrefix(short.Source, inEnvironment): // the list overrides KCOORD_LISTEN, because the container image always sets that variable
 		return nil
 	case hasList && short.precedence == list.precedence:
 		return fmt.Errorf("config: %s %s contradicts %s %s: remove one of them", shortKey, short.Source, listKey, list.Source)
@@ -241,8 +241,9 @@ func (l Listener) checkSecurity() error {
 	return nil
 }
 
-// warnOfIgnoredListeners warns that kcoord ignores the key listeners in a properties file. It does so only if the file also sets
-// upstream.bootstrap.servers, and so seems to be written for kcoord. Its author may expect TLS on a port that has none.
+// warnOfIgnoredListeners warns that kcoord ignores the setting "listeners" in a properties file. It warns only if the file also
+// sets upstream.bootstrap.servers, and so seems to be written for kcoord. The file's author may then expect TLS on a port where
+// kcoord uses none.
 func (c *Config) warnOfIgnoredListeners() {
 	if !c.WatchesOnly && c.listeners == nil && c.settings["upstream.bootstrap.servers"].properties && slices.Contains(c.Ignored, "listeners") {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("the settings listeners and ssl.* in a properties file are the broker's, so kcoord listens on %s://%s: "+

@@ -15,8 +15,8 @@ func isPath(key string) bool {
 }
 
 // expandHome replaces ~ at the beginning of a path. The shell does not expand ~ inside a settings file, or in a flag such as
-// --data=~/x. expandHome refuses a path that begins with a variable, because kcoord would create a folder with the variable's
-// name.
+// --data=~/x. expandHome refuses a path that begins with an unexpanded variable such as $HOME, because kcoord would otherwise
+// create a folder named "$HOME".
 func expandHome(s Setting) Setting {
 	if isPath(s.Key) && strings.HasPrefix(s.Value, "$") && s.err == nil {
 		reason := cmp.Or(s.unresolved, "kcoord does not expand variables")

@@ -156,7 +156,7 @@ func (c *Config) checkPorts() error {
 	for _, l := range c.Listeners {
 		use(c.nameOf(l), l.Listen)
 	}
-	if c.setting("admin").precedence > 0 { // skip the default admin port, because kcoord serve and dev start without it if it is taken
+	if c.setting("admin").precedence > 0 { // check the admin port only if it is set: if the default one is taken, `kcoord serve` and `kcoord dev` start without it
 		use("admin", c.Admin)
 	}
 	use("http", c.HTTP)
@@ -177,8 +177,8 @@ func (c *Config) checkPorts() error {
 	return nil
 }
 
-// reservedIDs is the number of node ids, starting with 0, for which *=HOST:PORT reserves ports. Brokers with higher ids
-// also get their ports, but only if nothing else uses them.
+// reservedIDs is the number of ports that kcoord reserves for an entry *=HOST:PORT, which gives each broker PORT plus its node
+// id. A broker with a higher id gets its port only if nothing else uses that port.
 const reservedIDs = 100
 
 // namedAddress is an address with the setting or broker that uses it.

@@ -56,7 +56,7 @@ func (f *PropertiesFile) resolve(s Setting) Setting {
 	return f.providers.resolve(s)
 }
 
-// Resolve returns the value of an entry without placeholders. A placeholder without a value is an error.
+// Resolve returns an entry's value after replacing its placeholders. It fails if a placeholder has no value.
 func (f *PropertiesFile) Resolve(e properties.Entry) (value string, isFromVariable bool, _ error) {
 	before := f.providers.variables
 	s := f.resolve(f.setting(e))
@@ -119,7 +119,7 @@ func followReferences(yaml, properties []Setting) {
 		case at >= 0:
 			p := properties[at]
 			yaml[i].Value, yaml[i].written, yaml[i].unresolved, yaml[i].err = strings.TrimSpace(p.Value), s.Value, p.unresolved, p.err
-		case k != nil && k.Name == keys[1] && properties != nil: // the file lacks the key, so use the default, as the broker does
+		case k != nil && k.Name == keys[1] && properties != nil: // the properties file lacks the referenced key, so use that key's default, as the broker does
 			yaml[i].Value, yaml[i].written, yaml[i].unresolved = k.Default, s.Value, ""
 		default:
 			yaml[i].err = fmt.Errorf("config: %s %s refers to %s, but no properties file sets that key: correct the reference, or write the value itself", s.Key, s.Source, keys[0])

@@ -68,7 +68,7 @@ func (p *providers) lookUp(alias, path, key string) (string, error) {
 	prefix := providersKey + "." + alias
 	class, hasClass := p.file[prefix+".class"]
 	if !hasClass || !slices.Contains(split(p.file[providersKey], ","), alias) {
-		return "", missingValue("the file does not declare its provider in config.providers, with a class") // do not quote the placeholder, which may really be a password
+		return "", missingValue("the file does not declare its provider in config.providers, with a class") // leave the placeholder out of the error, because it may be a password that only looks like one
 	}
 	const kafka = "org.apache.kafka.common.config.provider."
 	allowedPaths := split(p.file[prefix+".param.allowed.paths"], ",")
@@ -157,7 +157,7 @@ func (p *providers) fromDirectory(folder, name string, allowedPaths []string) (s
 	if err != nil {
 		return "", err
 	}
-	return strings.TrimRight(text, "\n"), p.checkUTF8(text, file) // a line break would end a quoted password in sasl.jaas.config
+	return strings.TrimRight(text, "\n"), p.checkUTF8(text, file) // drop final line breaks, which would cut off a quoted password in sasl.jaas.config
 }
 
 func (p *providers) read(file string) (string, error) {

@@ -73,8 +73,8 @@ func (c Config) Reload(next Config) (Config, []Change) {
 }
 
 // hasSameUsers reports whether kcoord's account has the same user name in c and in next, on all listeners. A new user name takes
-// effect only after a restart, so its secrets must wait for the restart too. Open connections keep their user, and the new
-// password does not fit the old name.
+// effect only after a restart, because open connections keep their user. The new user's secrets must wait for the restart too,
+// because they do not work with the old name.
 func (c Config) hasSameUsers(next Config) bool {
 	return c.Account.SASL.IsSameUser(next.Account.SASL) && slices.EqualFunc(c.Listeners, next.Listeners, func(a, b Listener) bool {
 		return a.Name == b.Name && a.Upstream.SASL.IsSameUser(b.Upstream.SASL)

@@ -43,8 +43,8 @@ type Upstream struct {
 	// sidecar.broker.user is set.
 	BrokerUser      string
 	BrokerAddresses []string
-	// Shared is set only with sidecar.takes.port. It is the kcoord listener that takes over the broker's port. The broker listens
-	// on that port until it moves to the address in Servers. Shared.Upstream is not set.
+	// Shared is the kcoord listener that takes over the broker's client port. It is set only with sidecar.takes.port. The broker
+	// listens on that port until the operator moves it to the address in Servers. The field Upstream of this Listener is empty.
 	Shared *Listener
 }
 

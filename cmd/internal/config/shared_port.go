@@ -86,7 +86,8 @@ func (c Config) followedTLS() (all []Setting) {
 	return all
 }
 
-// FollowTLS returns a copy of c in which the ssl.* settings that refer to the properties file have the current values from f.
+// FollowTLS returns a copy of c with updated ssl.* settings. Each one that refers to a key in the broker's properties file gets
+// that key's value from f.
 func (c Config) FollowTLS(f BrokersFile) (Config, error) {
 	merged, followed := maps.Clone(c.settings), c.followedTLS()
 	followReferences(followed, f.settings)

@@ -14,7 +14,7 @@ type Spelling map[string]string
 // of a JAAS entry and the TLS option after it ("sasl.jaas.config: ssl.…") match as one word.
 var keyOrPath = regexp.MustCompile(`(?:[\w.]*jaas\.config: ssl)?[\w./-]*[\w*]`)
 
-// Text returns a message with the user's keys.
+// Text replaces each key in a message with the name that the user writes for that key.
 func (s Spelling) Text(message string) string {
 	return keyOrPath.ReplaceAllStringFunc(message, func(word string) string { return cmp.Or(s[word], word) })
 }
@@ -35,12 +35,13 @@ type spelledError struct {
 func (e spelledError) Error() string { return e.text }
 func (e spelledError) Unwrap() error { return e.cause }
 
-// spellKeys sets the account's Spelling from the settings in effect. A key that the user has not set is spelled as in the file or
-// flag that sets the security protocol, because the user would add the key there.
+// spellKeys sets account.Spelling, which holds the names that error messages use for the account's keys. A key that is set keeps
+// the user's name for it. An unset key gets the name that it would have in the file or flag that sets the security protocol,
+// because the user would add the key there.
 func (f *clientFile) spellKeys(account *Upstream, settings map[string]Setting) {
 	protocol, hasProtocol := settings[accountPrefix+protocolKey]
 	isInFile := protocol.clientKey != ""
-	if !hasProtocol { // assume a client file, unless only kcoord's own file sets the servers. A user without any file will write a client file
+	if !hasProtocol { // guess where the user would add keys: in a client file, unless there is none and kcoord's own file sets the servers
 		isInFile = f.name != "" || !settings[accountPrefix+serversKey].isFromFile
 	}
 	spelling := Spelling{}

@@ -38,9 +38,9 @@ var reloadable = []string{
 	"transaction.max.timeout.ms", "transactional.id.expiration.ms",
 }
 
-// limits says, for each of Kafka's limits, which of two values is more generous: see brokers.go. It omits Kafka's other settings,
-// such as intervals, for which no value is more generous. It also omits the limits on the number of connections, because a broker
-// sees all of kcoord's clients as one client.
+// limits lists Kafka's settings that restrict clients, each with a rule for which of two values is more generous: see brokers.go.
+// It omits settings such as intervals, for which no value is more generous. It also omits the limits on the number of
+// connections, because a broker sees all of kcoord's clients as one client.
 var limits = map[string]limit{
 	"transaction.max.timeout.ms":     higher(highest),
 	"transactional.id.expiration.ms": retention("Transactional ids expire only after 24 days"),

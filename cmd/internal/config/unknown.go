@@ -48,16 +48,17 @@ type otherKeys struct {
 	warnings []string
 }
 
-// remove filters out the keys that are not kcoord's, and returns the remaining settings. It ignores unknown keys in the places
-// that kcoord shares with others: the environment, and the broker's properties file. Elsewhere, unknown keys are errors.
+// remove filters out the keys that are not kcoord's, and returns the remaining settings. An unknown key is an error in a source
+// that is meant for kcoord alone. The environment is shared with other programs, so an unknown key there is an error only if it
+// resembles a setting of kcoord or Kafka.
 //
-// A properties file counts as kcoord's own if it has a key that only kcoord knows. If the broker uses that file too, only unknown
-// keys that resemble kcoord's are errors.
+// A properties file counts as the broker's, and may have unknown keys, unless it has a key that only kcoord knows. If it has both
+// such a key and a broker's key, only the unknown keys that resemble kcoord's are errors.
 func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 	hasBrokerKeys := slices.ContainsFunc(all, func(s Setting) bool { return s.properties && isBrokerKey(s.Key) })
 	hasOwnKeys := slices.ContainsFunc(all, func(s Setting) bool {
 		k, _ := findKey(s.Key)
-		return s.properties && IsReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // cluster.id does not count, because Kafka's container images write it too
+		return s.properties && IsReadFromProperties(s.Key) && !k.Kafka && s.Key != "cluster.id" // cluster.id is no sign of a file for kcoord, because Kafka's container images write that key too
 	})
 	var variables []string
 	for _, s := range all {

@@ -54,8 +54,8 @@ type listener struct {
 	tls               []value
 }
 
-// hop returns the security protocol between kcoord and the broker. It keeps TLS only if the listener asks for client
-// certificates, because only TLS can carry them.
+// hop returns the security protocol that kcoord uses to forward this listener's clients to the broker. The protocol includes TLS
+// only if the listener asks for client certificates, because kcoord then needs TLS to present a certificate to the broker.
 func (l listener) hop() config.Protocol {
 	switch {
 	case l.clientAuth != "":
@@ -66,7 +66,7 @@ func (l listener) hop() config.Protocol {
 	return config.Plaintext
 }
 
-// ownKey returns the per-listener form of a general key. For this listener, it overrides the general key.
+// ownKey returns the key with this listener's prefix, listener.name.NAME. A setting under that key overrides the general one.
 func (l listener) ownKey(key string) string {
 	return "listener.name." + strings.ToLower(l.name) + "." + key
 }
@@ -166,8 +166,8 @@ func (b *broker) readEndpoints(controllers []string) {
 	for _, e := range slices.Concat(b.listeners, b.advertised) {
 		b.ports = append(b.ports, e.Port)
 	}
-	// Avoid the ports of Kafka's controllers too. They may be in use on another machine, and kcoord's quorum needs the same port
-	// on all machines.
+	// Avoid the ports of Kafka's controllers too, even if they run on other machines. kcoord's quorum port must be the same on
+	// all machines, so it must be free there as well.
 	for _, key := range []string{"controller.quorum.voters", "controller.quorum.bootstrap.servers"} {
 		for _, voter := range list(b.get(key).text) {
 			if m := portOfVoter.FindStringSubmatch(voter); m != nil {
@@ -219,8 +219,8 @@ func (b *broker) givePort(wanted, step int) int {
 	return wanted
 }
 
-// loopbackPorts is the first of the broker's new ports on loopback. It is below the port range that Linux uses for outgoing
-// connections. In that range, an outgoing connection could take a port while the broker is stopped.
+// loopbackPorts is the first port that init tries for the broker's listeners on loopback. It is below Linux's ephemeral port
+// range, so that an outgoing connection cannot take the broker's port while the broker is stopped.
 const loopbackPorts = 19000
 
 func (b *broker) readListener(e endpoint, canonicalName string) listener {
@@ -251,8 +251,8 @@ func (b *broker) readListener(e endpoint, canonicalName string) listener {
 	return l
 }
 
-// allow refuses the broker's file if it sets a key to a value that is not in allowed. Such values select Java code, which may
-// refuse or rename clients in ways that kcoord cannot copy.
+// allow records an error if the broker's file sets the key to a value that is not in allowed. Any other value makes the broker
+// run Java code that may reject clients or change their principals, and kcoord cannot run that code.
 func (b *broker) allow(l listener, page, key string, allowed ...string) {
 	v := b.getFor(l, key)
 	if v.text != "" && !slices.ContainsFunc(allowed, func(a string) bool { return strings.EqualFold(a, v.text) }) {
@@ -322,8 +322,9 @@ func (l listener) tlsValue(key string) value {
 	return value{}
 }
 
-// account returns the listener at which kcoord's account logs in. The account must be able to reach the other brokers on that
-// listener, and should get a principal of its own there.
+// account chooses the broker listener on which kcoord logs in with its own account. It avoids a listener that is advertised on
+// loopback, because kcoord must reach the other brokers too. It prefers one that authenticates clients, so that kcoord gets a
+// principal of its own.
 func (b *broker) account() listener {
 	rank := func(l listener) int {
 		switch {

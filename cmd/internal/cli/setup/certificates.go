@@ -56,7 +56,7 @@ func (p *Plan) planCertificates() error {
 	p.node.hasNodeName = slices.ContainsFunc(certificate.URIs, func(u *url.URL) bool { return u.String() == nodeName })
 	p.copy(node, nodeFile)
 	p.copy(authority, quorumCAFile)
-	p.replaced = nil // a failed check must not restore the old node certificate and authority, which may have expired
+	p.replaced = nil // if `kcoord check` fails later, do not restore the old node certificate and authority: they may have expired
 	if p.broker.hasTLS() {
 		ca := cmp.Or(p.options.CA, firstFile(installed(brokerCAFile)))
 		if ca == "" {
@@ -122,7 +122,8 @@ func (p *Plan) planIssuer() (string, error) {
 	text, err := readIfExists(path)
 	if err == nil && text == nil {
 		text, err = newIssuer(p.node.host)
-		// The issuer's key can impersonate any client, so the operators' group must not be able to read it.
+		// Whoever has the issuer's private key can impersonate any client. So the file's group, which includes the operators,
+		// must not read it.
 		p.install(file{path, text, int(p.kcoord.Uid), int(p.kcoord.Gid), 0o600})
 	}
 	if err != nil {
@@ -178,8 +179,9 @@ func pemText(c *x509.Certificate) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}))
 }
 
-// truststoreWith returns a listener's trust store with one more certificate. The new store works with the broker's existing type
-// and password, so the new lines for server.properties need no password. Java reads PKCS12 even if the type is JKS.
+// truststoreWith returns a copy of a listener's trust store that also contains the issuer's certificate. The copy works with the
+// broker's existing settings for the store's type and password, so init need not add a password to server.properties. Unless the
+// type is PEM, the copy is PKCS12, which Java reads even if the type is JKS.
 func (b *broker) truststoreWith(l listener, issuer *x509.Certificate) ([]byte, error) {
 	password := l.tlsValue("ssl.truststore.password").text
 	stores, err := ssl.Open(ssl.Settings{TruststoreLocation: l.tlsValue(truststoreKey).text, TruststorePassword: password})

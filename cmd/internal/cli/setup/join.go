@@ -38,14 +38,16 @@ func (p *Plan) findQuorum(ctx context.Context) error {
 	case err != nil:
 		return refuse(brokersPage, "%w", err)
 	}
-	// A new node becomes a voter if the number of voters is even, because the quorum then survives one more failure.
+	// A new node becomes a voter if the quorum now has an even number of voters. One more voter then lets the quorum survive one
+	// more failure.
 	isVoter := slices.ContainsFunc(running.Voters, func(id int32) bool { return int(id) == p.broker.id }) || len(running.Voters)%2 == 0
 	p.record.Joined = &joined{IsVoter: isVoter, Inherited: running.Inherited}
 	return nil
 }
 
-// awaitsMove reports whether kcoord must stay stopped for now, because starting it would also start the broker. In a cluster that
-// kcoord coordinates, a broker must not serve clients before its listeners have moved to loopback.
+// awaitsMove reports whether init must leave kcoord stopped on a machine that joins a running quorum. Starting kcoord would also
+// start the stopped broker. kcoord already coordinates this cluster, so the broker must not serve clients until its listeners
+// have moved to loopback, behind kcoord.
 func (p *Plan) awaitsMove() bool {
 	return p.node.joined != nil && !p.brokers.isActive() && !p.service.isActive()
 }

@@ -20,8 +20,8 @@ type line struct {
 	WasSet bool   `json:"wasSet"` // if false, the file did not set the key, and Back is the value that applied by default
 }
 
-// lines returns the changes of the broker's settings that move its client listeners to a loopback address. issuer is a
-// certificate as PEM text.
+// lines returns the edits of server.properties that move the broker's client listeners to a loopback address. issuer is the PEM
+// certificate of the authority with which kcoord signs certificates on behalf of clients.
 func (b *broker) lines(issuer string) (all []line) {
 	add := func(key, move, implied string) {
 		v := b.get(key)
@@ -76,8 +76,9 @@ func (b *broker) overridesAfterMove() string {
 	return strings.Join(append(others, "127.0.0.1:2147483647"), ",")
 }
 
-// loopbackTruststore returns the path of the broker's trust store that also trusts the certificates that kcoord issues. The file
-// is next to the broker's properties file, because the broker cannot read /etc/kcoord.
+// loopbackTruststore returns the path of the trust store that the broker uses after it has moved to loopback. That store also
+// trusts the certificates that kcoord issues. The file is next to the broker's properties file, because the broker cannot read
+// /etc/kcoord.
 func (b *broker) loopbackTruststore(l listener) string {
 	return filepath.Join(filepath.Dir(b.file.Name), "kcoord-"+strings.ToLower(l.name)+".truststore")
 }

@@ -65,7 +65,7 @@ func canonicalName(ctx context.Context, name string) string {
 func run(ctx context.Context, as *syscall.Credential, out io.Writer, command ...string) (string, error) {
 	var output, complaint strings.Builder
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Env = "/", []string{"PATH=" + os.Getenv("PATH")} // like the service, it gets no settings from the operator's variables
+	cmd.Dir, cmd.Env = "/", []string{"PATH=" + os.Getenv("PATH")} // keep only PATH, because kcoord's systemd service will not get settings from the operator's variables either
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](out, &output), cmp.Or[io.Writer](out, &complaint)

@@ -179,8 +179,9 @@ func (p *Plan) planGroups(ctx context.Context) error {
 			if err != nil {
 				return usererror.Errorf("the user kcoord cannot read %s: add it to the group %d, which is not in /etc/group", path, id)
 			}
-			// Add kcoord only to a group that the broker's user is in. That user may be able to edit the broker's settings.
-			// Without this check, the user could name any file in those settings, and init would add kcoord to that file's group.
+			// Add the user kcoord to a file's group only if the broker's user is in that group, or is root. The broker's user may
+			// be able to edit the broker's settings, and so to name any file there. Without this check, it could make init add
+			// kcoord to any file's group.
 			if p.brokerUser.Uid != 0 && id != p.brokerUser.Gid && !slices.Contains(p.brokerUser.Groups, id) {
 				return usererror.Errorf("the user kcoord cannot read %s, and the broker is not in the group %s: give the file the broker's group, or add kcoord to that group yourself", path, group.Name)
 			}
@@ -218,8 +219,9 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// Once the broker listens on loopback behind kcoord, its file no longer shows how clients connect. For example, its listeners
-	// have no TLS. So refuse to derive new settings for kcoord from that file.
+	// Once the broker listens on loopback behind kcoord, server.properties no longer shows how clients connect. For example, the
+	// listeners in it may have lost their TLS. So if those listeners have changed since the move, init cannot derive kcoord's
+	// settings again, and refuses.
 	lines := p.broker.lines(issuer)
 	if p.hasMoved && !slices.Equal(lines, p.record.Lines) {
 		return refuse(ownPortPage, "the listeners in %s have changed since the broker's move: edit kcoord's settings by hand, and copy a new certificate to %s",
@@ -249,8 +251,8 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 	if firstFile(p.paths.own(tokensFile)) == "" {
 		p.install(p.ownFile(tokensFile, ""))
 	}
-	// The operator appends these files to server.properties. So each begins with a line break, in case server.properties does not
-	// end with one.
+	// The operator appends moveFile or backFile to server.properties. Both begin with a line break, in case server.properties
+	// does not end with one.
 	p.install(p.ownFile(moveFile, "\n# kcoord has the ports for clients. These lines override those above.\n"+moveText(p.record.Lines)))
 	p.install(p.ownFile(backFile, "\n# The broker has its ports again. These lines override those above.\n"+backText(p.record.Lines)))
 	return nil
@@ -276,7 +278,7 @@ func (p *Plan) password(installed string) (password string, err error) {
 	switch {
 	case where != "":
 		password, err = textfile.Read(where)
-	case installed != "" && p.isFormatted: // reuse the installed password only if the data folder is formatted: before that, it may have failed kcoord check
+	case installed != "" && p.isFormatted: // before the data folder is formatted, the installed password may be one that `kcoord check` has rejected
 		return installed, nil
 	default:
 		where = "your answer"
@@ -326,7 +328,7 @@ func (p *Plan) install(f file) {
 	p.record.add(f)
 	p.changed = append(p.changed, f.path)
 	p.steps = append(p.steps, step{verb + " " + f.path + ".", func(context.Context, io.Writer) error {
-		if folder := filepath.Dir(f.path); firstFile(folder) == "" { // a drop-in's folder may be missing; chmod it, because the umask would hide it from other users
+		if folder := filepath.Dir(f.path); firstFile(folder) == "" { // create the folder of a systemd drop-in; chmod it, because the umask may hide it from other users
 			if err := cmp.Or(os.Mkdir(folder, 0o755), os.Chmod(folder, 0o755)); err != nil {
 				return err
 			}
@@ -393,7 +395,8 @@ func (s *step) restoreOnFailure(files []file) {
 	}
 }
 
-// command adds a step that runs commands. The step shows their output only if they run as the user kcoord, and not as root.
+// command adds a step that runs commands as the given user, or as root if that is nil. The step does not show the output of
+// commands that run as root.
 func (p *Plan) command(text string, as *syscall.Credential, advice string, commands ...[]string) {
 	p.steps = append(p.steps, step{text, func(ctx context.Context, out io.Writer) error {
 		if as == nil {
@@ -408,7 +411,7 @@ func (p *Plan) command(text string, as *syscall.Credential, advice string, comma
 	}})
 }
 
-// packagedUnit is the name of the broker's systemd unit that the drop-in files in kcoord's packages assume.
+// packagedUnit is the name by which the packaged drop-in files refer to the broker's systemd unit.
 const packagedUnit = "kafka.service"
 
 func (p *Plan) installDropIns(unit string) {

@@ -38,7 +38,7 @@ func (p *Plan) Print(w io.Writer) error {
 		p.printSettings(w)
 	}
 	for _, path := range p.kept {
-		if path == p.paths.own(settingsFile) { // do not suggest removing this file: init's version would leave new groups to the brokers again
+		if path == p.paths.own(settingsFile) { // do not suggest removal: with init's settings, the brokers would coordinate new groups again
 			say(w, "Keeping %s, because someone has edited it.", path)
 		} else {
 			say(w, "Keeping %s, because someone has edited it. To get init's version, remove it.", path)

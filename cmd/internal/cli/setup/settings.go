@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
-// These are kcoord's usual ports. If the broker uses one of them, kcoord adds portStep to that port until it finds a free one.
+// These are kcoord's default ports. If the broker uses one of them, init raises that port in steps of portStep until it is free.
 const adminPort, httpPort, quorumPort, portStep = 9094, 9095, 9096, 100
 
 // node contains the values for kcoord's settings that do not come from the broker's file.
@@ -30,8 +30,8 @@ type node struct {
 	joined      *joined // nil for the first machines of a quorum
 }
 
-// newNode finds this machine among the hosts, and chooses its ports. It recognizes the machine by the given names, and by the
-// hosts of its broker's listeners. quorum is the wanted quorum port, or 0 for the usual one.
+// newNode finds this machine among the hosts, and chooses its ports. It looks for the given names, and for the host names in the
+// broker's listeners. The parameter quorum is the wanted quorum port, or 0 for the default.
 func newNode(b *broker, hosts, names []string, quorum int, joins bool) (n node, err error) {
 	n.hosts = hosts
 	for i, host := range hosts {
@@ -102,9 +102,9 @@ func (n node) address(host string) string { return config.Address{Host: host, Po
 // nodeName is the alternative name with which certificates.sh marks a node's certificate.
 const nodeName = "urn:kcoord:node"
 
-// principals returns the principals that may act as nodes of the quorum: one for each known host, and nodeName if this node's
-// certificate has it. Only nodeName admits machines that join later. The authority's signature alone does not identify a node,
-// because the authority may have issued other certificates too.
+// principals returns the certificate principals that may act as nodes of the quorum. The list is needed because the quorum's
+// certificate authority may also have signed certificates for other purposes. It has one principal for each known host. It also
+// has nodeName if this node's certificate carries that name. Only nodeName admits machines that join later.
 func (n node) principals() (all []string) {
 	for _, host := range n.hosts {
 		all = append(all, principalOf(host))
@@ -185,8 +185,9 @@ func clientSettings(b *broker) []setting {
 	for _, l := range b.clients {
 		for _, v := range l.tls {
 			text := config.Reference(l.ownKey(v.name))
-			// After the broker has moved to loopback, its trust store for this listener will also contain the issuer, which signs
-			// certificates on behalf of clients. kcoord's own port must not trust that issuer.
+			// kcoord signs certificates on behalf of clients with its own authority, the issuer. The move to loopback adds the
+			// issuer to the broker's trust store for this listener. kcoord's own port must not trust the issuer, so its setting
+			// must not refer to that listener's trust store key.
 			switch isTrust := v.name == truststoreKey || v.name == trustedTextKey; {
 			case v.isFromVariable, isTrust && v.Key != v.name:
 				text = v.text

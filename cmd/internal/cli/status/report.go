@@ -70,8 +70,9 @@ type refusals struct {
 	OldClients *int32 `yaml:"old_clients"` // the number of old clients that this node has refused
 }
 
-// findings counts the groups that have findings, and gives the age of that count. The count leaves out accidents in which one
-// command has changed several groups. In contrast, report.Attention lists only the most urgent findings.
+// findings gives the number of groups in which kcoord has found a problem, and the age of that number. The number leaves out
+// accidents in which one command has changed several groups. It may include groups that are not in report.Attention, which lists
+// only the most urgent problems.
 type findings struct {
 	Groups int32 `yaml:"groups"`
 	AgeMs  int64 `yaml:"age_ms"`
@@ -90,7 +91,7 @@ type problem struct {
 	Text     string   `yaml:"text"`
 	Command  string   `yaml:"command"`
 	IsSevere bool     `yaml:"severe"`
-	// DismissCommand ends a finding about an accident.
+	// DismissCommand is the command that dismisses the report of an accident, such as an offset reset by another tool.
 	DismissCommand string `yaml:"dismiss_command,omitempty"`
 }
 

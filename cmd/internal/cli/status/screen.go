@@ -129,8 +129,9 @@ func (s screen) wholeProblem(p problem) []string {
 	return lines
 }
 
-// shortenedProblem cuts a long problem text. It replaces the problem's command with one that shows the whole text, because that
-// text may list steps to take first.
+// shortenedProblem returns the lines for a problem, and cuts its text if that is long. It then shows a command that prints the
+// whole text, in place of the problem's own command. The omitted text may list steps that the user must take before running the
+// problem's command.
 func (s screen) shortenedProblem(p problem) []string {
 	if whole := s.wholeProblem(p); s.height(whole) <= shortProblem+1 {
 		return whole

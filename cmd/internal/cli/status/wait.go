@@ -104,8 +104,8 @@ func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
 				_, _ = fmt.Fprintf(w.progress, "Waiting: %s.\n", text)
 			}
 		}
-		// A server that is stopping can briefly cause the same error as a mistake in the flags. So such an error counts only if
-		// it repeats.
+		// End the wait only after the same result in steadyRounds rounds. That also applies to a user error, such as a wrong
+		// flag, because a server that is stopping can briefly cause the same error.
 		if repeats++; repeats == steadyRounds && (obstacle == nil || usererror.Is(obstacle)) {
 			return obstacle
 		}
@@ -131,7 +131,7 @@ func (w *waiter) round(ctx context.Context) (obstacle, err error) {
 		switch s := grpcstatus.Convert(err); {
 		case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Unavailable && strings.Contains(s.Message(), "Error while dialing"):
 			obstacle = fmt.Errorf("no kcoord responds on %s", w.flags.Admin)
-		case usererror.Is(err): // this error ends the wait only if it persists, because the operator may have just restarted the broker
+		case usererror.Is(err): // ends the wait only if it repeats in the next rounds, because a broker that has just restarted can cause it too
 			obstacle = err
 		case s.Code() == codes.Unavailable:
 			obstacle = w.flags.ConvertError(err)
@@ -159,7 +159,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return reason, nil
 	}
 	for _, f := range c.GetPathFaults() {
-		if !f.GetBypass() { // do not wait for a bypass to end, because it lasts until the last broker has restarted
+		if !f.GetBypass() { // a bypass (an address that leads directly to a broker) lasts until the last broker has restarted, so do not wait for it
 			return strings.Replace(f.GetText(), "Clients", "clients", 1), nil
 		}
 	}
@@ -192,9 +192,9 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	return "", nil
 }
 
-// checkOwnsNothing fails if the broker holds a client port while kcoord still owns groups or transactional ids. That can happen
-// after a tool has restored the old server.properties. The error stops a rolling restart that would send kcoord's clients to the
-// brokers' own coordinators.
+// checkOwnsNothing fails if clients connect directly to the broker, although kcoord still coordinates groups or transactional
+// ids. That can happen if a tool restores the old server.properties, so that the broker takes its client port back. The error
+// stops the rolling restart, which would send kcoord's clients to the brokers' own coordinators.
 func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	if len(w.portsAtBroker) == 0 {
 		return nil
@@ -214,8 +214,9 @@ func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
 	return err
 }
 
-// checkQuorum returns a reason to wait for the quorum, or "". A voter has caught up if it has the entries that were committed in
-// the previous round. The current round would be too strict, because a follower of a busy leader always lacks a few entries.
+// checkQuorum returns a reason to wait for the quorum, or "". The waiter calls it in each round of polling. A voter counts as
+// caught up if it has the entries that were committed at the previous call. Requiring the latest entries would be too strict,
+// because a follower of a busy leader always lacks a few.
 func (w *waiter) checkQuorum(quorum *adminpb.DescribeQuorumResponse) (reason string) {
 	if quorum.GetLeaderId() < 0 {
 		return "the quorum has no leader"

@@ -9,10 +9,11 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// verdict returns the output for a cluster that has recovered. It says "Ready" only if the next restart stops no partition.
+// verdict returns the output of kcoord wait after the cluster has recovered from a broker's restart. It says "Ready" only if
+// restarting the next broker stops no partition.
 //
-// If the restart may stop some partitions, verdict lists them and returns a refusal, because waiting longer would not give them
-// another replica. Two kinds of partitions cause no refusal: those whose topic matches allowed (--allow-outage), and those with
+// Otherwise verdict lists the partitions at risk and returns an error, because waiting longer would not give them another
+// replica. Two kinds of partitions cause no error: those of the topics in --allow-outage (the parameter allowed), and those with
 // one replica, whose outage is intended.
 func (w *waiter) verdict(allowed *cli.Selector) (text string, refusal error) {
 	var lines, refused []string

@@ -100,8 +100,8 @@ func idsOfGroup(ctx context.Context, api cli.API, group string) ([]string, error
 	return slices.Compact(ids), nil
 }
 
-// explainAll explains several transactional ids, and prints the one with the latest event last. If kcoord knows none of the ids,
-// it returns the error in the argument none.
+// explainAll explains several transactional ids, in the order of their latest events. The parameter none is the error to return
+// if kcoord knows no id in the list.
 func explainAll(ctx context.Context, a *cli.AdminFlags, api cli.API, ids []string, none error) error {
 	var all []*adminpb.ExplainTransactionResponse
 	for _, id := range ids {

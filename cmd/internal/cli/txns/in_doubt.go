@@ -22,7 +22,7 @@ their decisions, so look in the log of each application.
 
 type inDoubtCommand struct{}
 
-// Run prints the transactions in doubt, and how to end them.
+// Run prints the open transactions whose decision to commit or abort a restore may have lost, and how to end them.
 func (inDoubtCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	resp, err := listInDoubt(ctx, a)
 	if err != nil {
@@ -73,8 +73,8 @@ func incompleteError(resp *adminpb.ListInDoubtResponse) error {
 	return fmt.Errorf("further transactions may be in doubt: %s", resp.GetIncomplete())
 }
 
-// leaveOutCommits removes from resp the transactions that kcoord itself may have committed. They must not be aborted with the
-// others, because a decision to commit is final. It returns an error for each transaction that it removes.
+// leaveOutCommits removes from resp the transactions that kcoord itself may have committed, and returns an error for each. The
+// caller aborts the transactions that remain in resp, and must not reverse a decision to commit.
 func leaveOutCommits(resp *adminpb.ListInDoubtResponse) (errs []error) {
 	resp.Transactions = slices.DeleteFunc(resp.Transactions, func(p *adminpb.AbortPlan) bool {
 		if id := p.GetProducerId(); p.GetMayBeCommit() {

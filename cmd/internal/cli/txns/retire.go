@@ -87,7 +87,7 @@ func (c *retireCommand) selectIDs(ctx context.Context, api cli.API) (ids []strin
 	switch reason := resp.GetBrokerUnknown(); {
 	case err != nil:
 		return nil, err
-	case cli.IsHidden(reason): // an account with rights on only some ids can retire those
+	case cli.IsHidden(reason): // kcoord's account may not describe some ids; only warn, so that the visible ones can be retired
 		cli.PrintWarnings([]string{"the list of the broker's transactional ids may be incomplete: " + reason})
 	case reason != "":
 		return nil, fmt.Errorf("nothing was changed, because the broker's transactional ids cannot be listed: %s", reason)

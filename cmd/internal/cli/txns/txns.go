@@ -67,11 +67,11 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatLastUse(x.LastUsedMs), formatOwner(x))
 		}
 		empty, reason, wanted := "no transactions", resp.GetBrokerUnknown(), l.OwnerFlag
-		if cli.IsHidden(reason) { // an account may have rights on only some ids, so --owner broker must not make hidden ids an error
+		if cli.IsHidden(reason) { // kcoord's account may not describe some ids. That can be intended, so it is no error even with --owner broker
 			wanted = cli.OwnerFlag{}
 		}
 		if len(all) == 0 && reason != "" {
-			if !wanted.WantsKcoord() || api.WatchesOnly(ctx) { // all ids would have come from the broker, so an empty list proves nothing
+			if !wanted.WantsKcoord() || api.WatchesOnly(ctx) { // only the broker's ids were wanted or can exist, and their list is incomplete, so do not report "no transactions"
 				if a.IsData() {
 					err = a.PrintData(resp)
 				}

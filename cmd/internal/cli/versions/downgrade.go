@@ -202,9 +202,9 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.Down
 	return errors.Join(printLost(r), d.PrintNote(undoOfDowngrade(r, plan, d.ConnectionFlags())))
 }
 
-// undoOfDowngrade tells the user how to undo a finished downgrade. The advice depends on whether data was lost, according to
-// either the rewrite or the plan. The rewrite's report alone is not enough: it misses a record that a client replaced before the
-// rewrite reached it.
+// undoOfDowngrade tells the user how to undo a finished downgrade. The advice depends on whether the downgrade lost data. r
+// reports the losses in the records that the downgrade rewrote, but it misses a record that a client replaced first. So the
+// losses that the plan predicted count too.
 func undoOfDowngrade(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
 	upgrade := "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {

@@ -80,7 +80,7 @@ func (r *downgradeRestoreCommand) apply(ctx context.Context, undo *datafolder.Un
 }
 
 // hasOnlyOldTxns reports whether undoing a downgrade on a single node keeps the node's current log, and only brings back deleted
-// transactional ids. Those ids need the same checks as after a restore.
+// transactional ids. Those ids then need the same checks as ids that were restored from a backup.
 func hasOnlyOldTxns(undo *datafolder.Undo) bool {
 	return undo.HasOldTxns && undo.Unusable == nil && undo.LastEntry.Index == 0
 }

@@ -70,8 +70,8 @@ func guard(u config.Upstream) (g upstream.Guard, err error) {
 	return g, nil
 }
 
-// SharedListener finds the broker listener that kcoord's account uses, and returns the kcoord listener that forwards clients to
-// it. It returns false if only the account uses that broker listener.
+// SharedListener returns the kcoord listener that forwards its clients to the same broker addresses as kcoord's own account uses.
+// It returns false if there is none.
 func SharedListener(c config.Config) (config.Listener, bool) {
 	for _, l := range c.Listeners {
 		if slices.Equal(l.Upstream.Servers, c.Account.Servers) {
@@ -81,9 +81,9 @@ func SharedListener(c config.Config) (config.Listener, bool) {
 	return config.Listener{}, false
 }
 
-// ThroughSidecar returns the settings with which an account connects to a listener of another sidecar or gateway. All nodes
-// have the same listeners. If the account has no key store or no trust store, it uses that of the listener, as Kafka's
-// brokers do among themselves.
+// ThroughSidecar adapts the account's settings u for connecting to another sidecar or gateway. l is this node's listener, which
+// has the same settings on all nodes. An account without a trust store uses that of l, as Kafka's brokers do among themselves.
+// The same goes for the key store, if l requires client certificates.
 func ThroughSidecar(u config.Upstream, l config.Listener) config.Upstream {
 	u.Protocol, u.Shared = l.Protocol, nil
 	to, from := &u.SSL, l.SSL

@@ -20,7 +20,8 @@ func Probe(ctx context.Context, address string, u config.Upstream) (_ upstream.R
 		return upstream.Responder{}, err
 	}
 	if u.Protocol.HasTLS() {
-		// Do not verify the certificate, because it need not name the address on which kcoord listens. The probe sends no secret.
+		// Skip verification, because a valid certificate may not name the probed address. That is safe, because the probe sends
+		// no secret.
 		if a.TLS, err = Unverified(u.SSL, ssl.Open); err != nil {
 			return upstream.Responder{}, err
 		}

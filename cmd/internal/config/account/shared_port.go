@@ -16,8 +16,9 @@ type SharedPort struct {
 	upstream string
 	user     localuser.User
 
-	// These fields cache the result of the latest probe, and only Inspect uses them. The cache keeps the broker from logging an
-	// error for each probe with the wrong protocol. It stays valid, because a socket never changes its protocol.
+	// These fields hold the socket that Inspect has last probed, and the result. Inspect does not probe that socket again,
+	// because the broker logs an error for each probe with the wrong protocol. The result stays valid, because a socket never
+	// changes its protocol.
 	probed  localuser.Socket
 	mistake error
 }
@@ -35,16 +36,17 @@ func (p *SharedPort) Moved() (localuser.Socket, bool) {
 	return s, exists && s.BelongsTo(p.user) == nil
 }
 
-// Finding tells where the broker listens: at the upstream address (HasMoved), or still on the shared port (BrokerHasPort). Both
-// are false while the broker is down.
+// Finding tells where the broker listens. With HasMoved, it listens at the address to which kcoord forwards clients. With
+// BrokerHasPort, it still listens on the clients' port, which kcoord is to take over. Both are false while the broker is down.
 type Finding struct {
 	HasMoved, BrokerHasPort bool
 	// Mistake is a problem that only the operator can correct, or nil.
 	Mistake error
 }
 
-// Inspect finds out where the broker listens. Moving the broker takes two edits of server.properties, and Inspect checks that the
-// broker runs with both or with neither. It is not safe for concurrent use.
+// Inspect finds out where the broker listens. Moving the broker to the upstream address takes up to two edits of
+// server.properties: the listener's address and its security protocol. Inspect reports a Mistake if the broker runs with one
+// needed edit but not the other. It is not safe for concurrent use.
 func (p *SharedPort) Inspect(ctx context.Context) (f Finding) {
 	behind, hasBehind := localuser.ListeningAt(p.upstream)
 	front, hasFront := localuser.ListeningAt(p.l.Listen)
@@ -75,8 +77,8 @@ func otherUserAt(address string, cause error) error {
 	return fmt.Errorf("%s: %w: stop the process that listens there, or correct sidecar.broker.user", address, cause)
 }
 
-// probe tests which security protocol the broker's socket speaks. It returns the argument mistake if the socket answers with the
-// settings in wrong, but not with those in right. Otherwise it returns nil.
+// probe tests which security protocol the broker's socket s speaks: the expected one (right) or the other one (wrong). It returns
+// the given error, mistake, if s answers only with the wrong protocol. Otherwise it returns nil.
 func (p *SharedPort) probe(ctx context.Context, s localuser.Socket, address string, right, wrong config.Upstream, mistake error) error {
 	if right.Protocol == wrong.Protocol {
 		return nil

@@ -31,13 +31,13 @@ func NodeIDOfHost(c config.Config) int32 {
 	return int32(id)
 }
 
-// Discover returns the first voters for an empty data folder, or nil if the node must join the others. Only the first of the
-// bootstrap servers may begin a quorum, so that two nodes cannot begin separate quorums. On that node, Discover waits until it
-// has asked enough other nodes.
+// Discover returns the voters with which this node begins a new quorum in an empty data folder. It returns nil if the node must
+// join a quorum instead. Only the first of the bootstrap servers may begin one, so that two nodes cannot begin separate quorums.
+// On that node, Discover waits until another bootstrap server reports a quorum, or all of them report that they are empty.
 func Discover(ctx context.Context, c config.Config, m datafolder.Membership, waiting func(error)) ([]datafolder.Voter, error) {
 	c.Quorum.Advertise = ownAddress(c)
 	switch position := slices.Index(c.Quorum.BootstrapServers, c.Quorum.Advertise); {
-	case position < 0: // refuse: this may be the first node under another name, and then no node would begin the quorum
+	case position < 0: // this node may be listed first under another name; if it waited to join, no node would begin the quorum
 		return nil, usererror.Errorf("quorum.bootstrap.servers lacks the address of this node, %s: list all nodes, spelled as in their quorum.advertise", c.Quorum.Advertise)
 	case position > 0:
 		return nil, nil

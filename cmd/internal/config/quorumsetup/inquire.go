@@ -20,8 +20,9 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// inheritedKeys are the settings that decide who coordinates a new group or transactional id, and whose commits are refused. Each
-// leader applies its own values, so a new node needs the same values as the others.
+// inheritedKeys are the settings that a new node copies from the running quorum. They decide who coordinates a new group or
+// transactional id, and whose commits are refused. All nodes need the same values, because each node applies its own values while
+// it leads.
 var inheritedKeys = []string{"broker.groups", "broker.transactional.ids", "transaction.offset.commit.legacy", "transaction.offset.commit.legacy.groups"}
 
 // Inherited returns the values of inheritedKeys, with "" for a default.

@@ -63,8 +63,8 @@ func ReplicaOptions(c config.Config, m *datafolder.Membership, port *controller.
 		Settings:               fmt.Sprintf("offsets.topic.num.partitions=%d transaction.state.log.num.partitions=%d", c.Shards, c.TxnShards),
 		Dial:                   port.Dial,
 	}
-	// The host comes from the setting, because certificates contain names. The port comes from the socket, because the port in
-	// the setting may be 0.
+	// If quorum.advertise is empty, the node's address has the host from quorum.listen, because certificates contain host names.
+	// Its port comes from the socket, because the port in quorum.listen may be 0.
 	host, _, _ := net.SplitHostPort(q.Listen)
 	_, number, _ := net.SplitHostPort(port.Addr().String())
 	self := datafolder.Voter{NodeID: m.NodeID, DirectoryID: m.DirectoryID, Address: cmp.Or(q.Advertise, net.JoinHostPort(host, number))}

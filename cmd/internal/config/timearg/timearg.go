@@ -38,8 +38,8 @@ var layouts = func() (compiled []*regexp.Regexp) {
 }()
 
 var (
-	// The accepted numbers of digits cover the years 2001 to 2286, in seconds and in milliseconds. A number of another length is
-	// more likely a mistake than a time.
+	// epoch matches a Unix time in seconds (10 digits) or milliseconds (13 digits), which covers the years 2001 to 2286. A number
+	// of another length is more likely a mistake than a time.
 	epoch         = regexp.MustCompile(`^(?:@|CreateTime:|LogAppendTime:)?(\d{10})(?:(\d{3})|\.(\d+))?$`)
 	bareNumber    = regexp.MustCompile(`^-?[\d.]+$`)
 	dayOrMonth    = regexp.MustCompile(`^\d\d?[./-]\d\d?[./-]\d\d`)
@@ -138,15 +138,15 @@ func mayBeRange(parts map[string]string) bool {
 	switch {
 	case !negativeOffset.MatchString(zone):
 		return rangeEnd.MatchString(zone)
-	case parts["hour"] == "": // "Sep 1-3" is a range. In "Sep 1-03:00", reading the end as a zone or as a time of day gives the same instant
+	case parts["hour"] == "": // "Sep 1-3" is a range. "Sep 1-03:00" is not: it means 03:00 UTC, whether its end is a zone or a time of day
 		return !strings.Contains(zone, ":")
-	case parts["second"] != "" && parts["day"] != "": // not a range: programs print times with a date, seconds and an offset
+	case parts["second"] != "" && parts["day"] != "": // in a time with a date and seconds, as programs print it, the negative number is a UTC offset
 		return false
 	}
 	return !westernOffset.MatchString(zone) || isAttached && parts["iso"] == "" && parts["second"] == ""
 }
 
-// dateOf returns the date in the parts of a time, and whether it exists.
+// dateOf returns the date that the parsed parts of a time describe. It also reports whether the calendar has that date.
 func dateOf(parts map[string]string, now time.Time) (time.Time, bool) {
 	today := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, time.UTC)
 	if strings.EqualFold(parts["relative"], "yesterday") {

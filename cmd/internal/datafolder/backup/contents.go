@@ -11,7 +11,8 @@ import (
 	"github.com/kcoord/kcoord/storage/pebblelog"
 )
 
-// Contents summarizes the key table of a log. A backup may contain a few more records, which arrived while it was being saved.
+// Contents summarizes a log's key table, which holds the latest record of each key. A backup may also contain a few records that
+// arrived while the backup was being saved.
 type Contents struct {
 	MetadataVersion  string `yaml:"metadata_version"` // "" if no coordinator has used the log
 	Groups           int64  `yaml:"groups"`

@@ -33,9 +33,9 @@ func (l *lineage) add(e pebblelog.Exported) {
 	}
 }
 
-// Continues reports whether d is proven to be a later backup of the same log as older. The proof is that d contains the mark that
-// a Marker wrote for older. If older has no mark, both backups must have the same ledger record, because each new data folder and
-// each restore writes a new ledger.
+// Continues reports whether d is proven to be a later backup of the same log as older. Before a backup, a Marker writes a unique
+// record, the mark, to the log. The proof is that d contains older's mark. If older has no mark, both backups must have the same
+// ledger, which is the record with the finalized version. Each new data folder and each restore writes a new ledger.
 func (d *Description) Continues(older *Description) bool {
 	now, before := &d.lineage, &older.lineage
 	for shard, end := range before.ends {

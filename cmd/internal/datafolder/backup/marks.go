@@ -12,24 +12,24 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// markShard is the shard that holds the backup counts. It has one record for each Marker that has counted a backup. Kafka's
-// clients never see this shard.
+// markShard is the shard in which each Marker keeps one record: the number of backups that it has counted. Kafka's clients never
+// see this shard.
 const markShard = upgrade.LedgerShard - 16
 
-// markPrefix begins the key of each mark. It matches no type of Kafka's records, so indexes assign the marks to no group or
-// transactional id.
+// markPrefix begins the key of each record that a Marker writes. No key of Kafka's records begins like this, so indexes do not
+// mistake a Marker's record for that of a group or transactional id.
 const markPrefix = "kcoord.backup."
 
-// Marker counts the backups that are saved during one run of kcoord, or one leader's term. It writes the count to the log under a
-// random key, and that record is the backup's mark. So only the backup itself and later states of the same log contain the mark.
-// Marker is safe for concurrent use.
+// Marker writes a record, the mark, to the log before each backup. The mark holds a random key, and the number of backups that
+// this Marker has counted. No other log has that key, so a backup that contains the mark is the marked backup or a later state of
+// the same log. A Marker serves one run of kcoord, or one leader's term. It is safe for concurrent use.
 type Marker struct {
 	backend storage.Backend
 	key     []byte
 
 	mu      sync.Mutex
 	saves   uint64
-	log     storage.Log // stays open between saves, because reopening it would block until the mark of a canceled save is durable
+	log     storage.Log // stays open between backups, because opening it again would block until the record of a canceled Mark call is durable
 	end     storage.Offset
 	durable *wait.Durable[storage.Offset]
 }
@@ -39,7 +39,8 @@ func NewMarker(b storage.Backend) *Marker {
 	return &Marker{backend: b, key: []byte(markPrefix + rand.Text())}
 }
 
-// Mark counts one more backup, and waits until the new count is durable. The export must begin afterwards.
+// Mark counts one more backup, and waits until the new count is durable in the log. The caller must begin to export the log only
+// after Mark has returned, so that the backup contains the count.
 func (m *Marker) Mark(ctx context.Context) (err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -94,8 +94,8 @@ func readField(body *s2.Reader, buffer []byte) ([]byte, error) {
 	return buffer, err
 }
 
-// file computes the checksum of the bytes that are read. It keeps the error of its input, because package s2 reports a truncated
-// input as a damaged one.
+// file reads a backup, and computes the checksum of the bytes that it reads. It keeps the latest read error to tell a truncated
+// backup from a damaged one, because package s2 reports both in the same way.
 type file struct {
 	in   *bufio.Reader
 	sum  hash.Hash
