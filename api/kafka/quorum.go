@@ -135,8 +135,8 @@ func (s *Server) produceChecker() *proxy.ProduceChecker {
 	return &checker
 }
 
-// topicsChanged refreshes the view of topics here and on the leader. Otherwise the leader could store a commit for a
-// new topic with the id of a deleted one.
+// topicsChanged refreshes the cached topic metadata on this node and on the leader. With stale metadata, the leader could store a
+// commit for a recreated topic under the id of the deleted topic.
 func (s *Server) topicsChanged(deleted bool) {
 	s.o.Upstream.Topics().Changed(deleted)
 	if leader := s.latestRole().Leader; leader != nil {
@@ -144,7 +144,7 @@ func (s *Server) topicsChanged(deleted bool) {
 	}
 }
 
-// follower takes the place of the coordinator on a node that does not lead.
+// follower is the stand-in for the coordinator on a quorum node that is not the leader.
 type follower struct {
 	leader Leader // may be nil
 	conn   *conn
@@ -156,8 +156,8 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
-// Txn passes a request to the leader. Only two kinds of request are accepted: a check before the follower forwards a client's
-// request to the broker, and a report of how the forwarded request has ended.
+// Txn passes a transaction request from a follower to the leader. The leader accepts only two kinds. One kind checks a client's
+// request before the follower forwards it to the broker. The other reports how the forwarded request has ended.
 func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {
 	if f.leader == nil {
 		reply(nil, coordinator.ErrNotCoordinator)
@@ -178,8 +178,8 @@ func (f follower) EachTxn(_ txn.Request, reply func([]txn.Response, error)) {
 	reply(nil, f.listError())
 }
 
-// listError returns the follower's error for a request to list groups or transactions. It returns nil if the client asks the
-// leader for that list too, and the follower then answers with an empty list. Otherwise it returns a retriable error.
+// listError returns the error with which a follower answers a request to list groups or transactions. If the client also asks the
+// leader for that list, the error is nil, and the follower's list is empty. Otherwise the error is retriable.
 func (f follower) listError() error {
 	if f.listsNothing() {
 		return nil

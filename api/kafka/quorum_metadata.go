@@ -5,8 +5,8 @@ import "github.com/kcoord/kcoord/api/kafka/proxy"
 // firstGatewayID is the node id under which clients see node 0 of a quorum of gateways.
 const firstGatewayID = 1_000_000_000
 
-// The made-up node ids of brokers (see aliasID) come right after the voters' ids, so that kcoord and other programs treat them as
-// voters.
+// The made-up node ids of brokers (see aliasID) come right after the range of the voters' ids. kcoord and other programs
+// therefore treat a made-up id as that of a voter.
 const firstAliasID, aliasIDs = firstGatewayID + 50_000_000, 20_000_000
 
 // asBroker returns a gateway as a broker without partitions. Its id stays below MaxInt32/2, because Java's consumer derives the

@@ -18,7 +18,7 @@ func (c *conn) IsForLeader(k *call.Call) bool {
 	}
 	switch k.API.Key {
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
-		return k.Version == 0 // version 0 needs no coordinator, because Kafka kept these offsets in ZooKeeper
+		return k.Version == 0 // Kafka kept the offsets of version 0 in ZooKeeper, so clients send that version to any broker
 	case kmsg.ListGroups, kmsg.ListTransactions:
 		return !c.leavesListToLeader()
 	case kmsg.UpdateFeatures:
@@ -39,7 +39,7 @@ func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
 	}
 	principal := c.principal
 	if k.API.Key == kmsg.OffsetCommit {
-		principal = c.Sender().Principal // the history records who has committed, and the leader cannot ask the broker for the principal
+		principal = c.Sender().Principal // the leader records the committer in the group's history, but cannot ask the broker for the principal
 	}
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, k.Correlation)
 	answer, err := c.role.Leader.Answer(c.Context(), c.remote, principal, frame[4:])
@@ -61,7 +61,7 @@ func (s *Server) Answer(ctx context.Context, role *Role, client, principal strin
 	defer near.Close()
 	defer context.AfterFunc(ctx, func() { near.Close() })()
 	c.principal = principal
-	c.hasFetched = true // the client may have fetched offsets in earlier requests, which the leader has not seen
+	c.hasFetched = true // assume that the client has fetched offsets, because the leader has not seen the client's earlier requests
 	s.start(c)
 	return roundTrip(near, append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/peer/reroute"
 )
 
-// needsGate reports whether a request of n bytes must pass the port's reroute.Gate. That applies to a Produce whose records could
-// be written twice if the client repeats it at another gateway.
+// needsGate reports whether a request of n bytes must go through the port's reroute.Gate, which may forward, hold or refuse it. A
+// Produce must do so if its records could be written twice when the client retries it at another gateway.
 func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
 	if a.Key != kmsg.Produce || c.port.gate == nil {
 		return false

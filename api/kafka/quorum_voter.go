@@ -11,14 +11,14 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
-// In a quorum of gateways, clients see each gateway's own port as one more broker. That port forwards requests to any real
-// broker, so a tool that visits all brokers would count that real broker twice, or change it by mistake. Therefore the port
-// itself answers the requests about a single broker, as if it were a broker without replicas.
+// In a quorum of gateways, clients see each voting gateway (a voter) as one more broker, at the gateway's own port. That port
+// forwards requests to any real broker, so a tool that visits all brokers would count that real broker twice, or change it by
+// mistake. Therefore the voter itself answers the requests about a single broker, as if it were a broker without replicas.
 //
-// As its own settings, a voter shows those of a real broker. It marks them read-only, and leaves out those that belong to that
-// broker alone. A change of a voter's settings is forwarded, because a broker refuses to change the settings of another node id.
-// Among the voters, only the leader lists groups and transactional ids. While the quorum has no majority, dead voters stay in the
-// list of brokers.
+// A voter shows the settings of a real broker as its own. It marks them read-only, and leaves out those that belong to that
+// broker alone. It is safe to forward a change of a voter's settings, because a broker refuses to change the settings of another
+// node id. Among the voters, only the leader lists groups and transactional ids. While the quorum has no majority, dead voters
+// stay in the list of brokers.
 
 // voterAPIs has the handlers with which a gateway in a quorum answers at its own port. They replace those of the dispatch table.
 var voterAPIs = map[kmsg.Key]call.Handler{
@@ -160,9 +160,9 @@ func describesVoter(r kmsg.DescribeConfigsRequestResource) bool {
 	return isNode && isVoterID(r.ResourceName)
 }
 
-// describeOwnBroker returns the settings of the broker behind the client's connection, which a voter shows as its own. Many
-// programs read the cluster's defaults from the first broker in a list. The connection does not know its broker's id, so
-// describeOwnBroker tries each id: a broker refuses all but its own.
+// describeOwnBroker returns the settings of the broker behind the client's connection. A voter shows these settings as its own,
+// because many programs read the cluster's defaults from the first listed broker, which may be a voter. The connection does not
+// know its broker's id, so describeOwnBroker tries the id of each live broker. A broker refuses every id but its own.
 func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.DescribeConfigsRequestResource) (kmsg.DescribeConfigsResponseResource, error) {
 	c := k.Conn.(*conn)
 	ids := c.srv.o.Upstream.Live()

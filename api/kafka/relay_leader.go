@@ -52,7 +52,7 @@ func (s *Server) newRelayedConn(role *Role, client string) (*conn, net.Conn, err
 	return c, near, nil
 }
 
-// relayedSocket has the address of a follower's client, for the audit log.
+// relayedSocket is the leader's connection for a client that a follower relays. It keeps that client's address for the audit log.
 type relayedSocket struct {
 	net.Conn
 	client net.Addr
@@ -84,7 +84,7 @@ type origin struct {
 
 	// Only the holder of conn.reading uses these fields.
 	logins   int
-	versions map[kmsg.Key]relay.Answer // the broker's API versions; the cache stays valid, because the client keeps one connection to the broker
+	versions map[kmsg.Key]relay.Answer // caches the broker's versions of each API; they stay valid, because the client keeps one connection to the broker
 }
 
 // Handle implements relay.Conn.

@@ -18,7 +18,7 @@ func (c *conn) request(n int) (err error) {
 		return err
 	}
 	key := kmsg.Key(h.Key)
-	if c.isWoken.Load() && !c.isSilent(&h, n) { // wake has closed the sending half, so no response can be sent; the client will retry
+	if c.isWoken.Load() && !c.isSilent(&h, n) { // conn.wake has closed the sending half of the socket, so no response can be sent; the client will retry
 		return errWake
 	}
 	c.workarounds.NoteRequest(key, h.Version)

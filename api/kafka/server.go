@@ -34,8 +34,8 @@ import (
 type Options struct {
 	Node     Node     // the coordinator of a single kcoord; nil in a quorum
 	Versions Versions // nil: no version is finalized
-	// Features lets ApiVersions and UpdateFeatures show and change the cluster's features. If it is nil, they show and change
-	// only kcoord's own features, which Versions keeps.
+	// Features gives the ApiVersions and UpdateFeatures requests access to the cluster's features. If Features is nil, these
+	// requests show and change only kcoord's own features, which the field Versions keeps.
 	Features features.Guard
 	// Quorum replaces Node. It is nil if kcoord runs alone.
 	Quorum Quorum
@@ -86,8 +86,8 @@ type Server struct {
 	workarounds *workarounds.Server
 	isGateway   atomic.Bool // set by Serve
 
-	followerWitnesses func() (*cluster.Client, error) // returns a client for all brokers that needs no coordinator.Node; calls openWitnesses once
-	closeWitnesses    func()                          // closes that client; nil until openWitnesses has opened it
+	followerWitnesses func() (*cluster.Client, error) // calls openWitnesses once, and returns its client for all brokers; that client works without a coordinator.Node
+	closeWitnesses    func()                          // closes the client that followerWitnesses returns; nil until openWitnesses has opened that client
 
 	oldClients    clients.Registry
 	oldClientsLog logLimit // limits the log lines about old clients
@@ -294,8 +294,8 @@ func (s *Server) removeConn(c *conn, err error) {
 	s.logClose(c, err)
 }
 
-// sweep runs until the server stops, and periodically closes idle connections. It also makes librdkafka clients drop their
-// connection if they may hang after a change of the cluster (see wakeClients).
+// sweep runs until the server stops, and periodically closes idle connections. It also disconnects librdkafka clients that may be
+// hanging after a change of the cluster (see wakeClients).
 func (s *Server) sweep() {
 	defer s.running.Done()
 	defer s.sweeps.Stop()

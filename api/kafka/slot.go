@@ -25,7 +25,7 @@ type slot struct {
 	forwarded     bool            // the broker answers the request
 	answered      bool            // the broker has begun to answer
 	weight        int             // how many bytes of the window the request takes; see windowBytes
-	writeEnded    func(lost bool) // reports the end of a Produce to its transaction's shard or its port's gate; nil: neither waits for it
+	writeEnded    func(lost bool) // reports the end of a Produce to the transaction's shard or to the port's reroute.Gate; nil if neither waits for the Produce
 	alteredGroups []string        // the groups whose settings the request changes at the broker
 
 	// The coordinator's reply.
@@ -34,10 +34,10 @@ type slot struct {
 
 	// The broker's response.
 	size    int32          // size of the response's frame without the first four bytes
-	produce *proxy.Produce // set only if the Produce must see the broker's response; see Produce.NeedsResponse
+	produce *proxy.Produce // the forwarded request; set only if its method NeedsResponse returns true
 }
 
-// slots contains unused slots.
+// slots is a pool of unused slot values.
 var slots sync.Pool
 
 // newSlot returns a slot for a new request.
@@ -73,8 +73,8 @@ func (k *slot) abandon() {
 	k.c.markReady(k)
 }
 
-// isLarge reports whether the response may be large. Such a call uses up the connection's whole limit for requests in flight
-// (windowBytes).
+// isLarge reports whether the response may be large. A request with such a response takes up all of windowBytes, the connection's
+// limit for requests in flight.
 func (k *slot) isLarge() bool { return k.weight >= windowBytes }
 
 // response builds the response of a completed call.

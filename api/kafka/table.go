@@ -14,7 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/txns"
 )
 
-// kafkaNames replaces the spelling of names in package kmsg by Kafka's spelling.
+// kafkaNames converts API names from the spelling of package kmsg to Kafka's spelling.
 var kafkaNames = strings.NewReplacer("ACLs", "Acls", "ISR", "Isr", "SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId", "PartitionAssignments", "PartitionReassignments")
 
 // apiName returns the name of an API in Kafka's metrics and documentation.

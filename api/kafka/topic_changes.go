@@ -17,9 +17,9 @@ import (
 const (
 	// maxTopicsResponse limits the responses that kcoord searches for changed topics.
 	maxTopicsResponse = 32 << 20
-	// bytesPerElement converts the size of a response to the unit of the memory budget, which counts the array elements of
-	// requests. This many bytes of a response need about as much memory as one element. kcoord reserves that memory before it
-	// searches a response for changed topics.
+	// bytesPerElement is how many bytes of a response count as one array element in the memory budget. The budget counts the
+	// array elements of requests, and one element needs about as much memory as this many bytes of a response. kcoord reserves a
+	// response's share of the budget before it searches the response for changed topics.
 	bytesPerElement = 32
 )
 
@@ -30,8 +30,8 @@ var topicRefusals = []*kerr.Error{
 	kerr.InvalidPartitions, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment, kerr.InvalidConfig,
 }
 
-// readChangedTopics finds the changed topics in the broker's response to k, and tells the view of topics. It runs before the
-// client gets that response.
+// readChangedTopics finds the changed topics in the broker's response to the request k, and marks their cached metadata as stale.
+// It runs before the client gets that response.
 func (c *conn) readChangedTopics(k *slot) {
 	if names, isKnown := c.peekChangedTopics(k); isKnown {
 		c.srv.topicsChangedByName(names, k.API.Deletes)
@@ -60,8 +60,8 @@ func (c *conn) peekChangedTopics(k *slot) (names []string, isKnown bool) {
 }
 
 // changedTopics returns the topics that a response shows as changed, or whose outcome is unknown, as after a timeout. It also
-// returns a topic that the broker reports as missing while the view still has it: the client may be repeating a deletion whose
-// response was lost.
+// returns a topic that the broker reports as missing if the cached metadata in view still has that topic. In that case the client
+// may be repeating a deletion whose response was lost.
 func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
 	add := func(name string, code int16) {
 		isRefused := slices.Contains(topicRefusals, kerr.TypedErrorForCode(code))
@@ -92,7 +92,7 @@ func changedTopics(resp kmsg.Response, view *upstream.Topics) (names []string) {
 	return names
 }
 
-// topicsChangedByName is like topicsChanged, but delays only the requests for the named topics.
+// topicsChangedByName is like topicsChanged, but only requests for the named topics wait for the refreshed metadata.
 func (s *Server) topicsChangedByName(names []string, deleted bool) {
 	if len(names) == 0 {
 		return

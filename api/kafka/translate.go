@@ -36,7 +36,7 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 	}
 	defer c.withdraw(k) // does nothing if the call has a response
 	if err := c.endError(); err != nil && a.Polls {
-		return err // do not start to wait for records: conn.drain may have run already, so nothing would end that wait
+		return err // do not start a request that waits for records: conn.drain ends such waits, but it may have run already
 	}
 	defer c.in.Discard(n)
 	old := legacy.Request{

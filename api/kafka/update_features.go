@@ -48,7 +48,7 @@ func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 // updateClusterFeatures forwards a request to the cluster, unless the features.Guard refuses it. That guard keeps the version of
 // kcoord's records consistent with the cluster's feature levels.
 func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
-	if c.isRelayed { // the client's own connection to a broker is on the follower
+	if c.isRelayed { // the leader cannot forward the request: the follower has the client's connection to a broker
 		return featureupdate.Refuse(req, kerr.InvalidRequest, "Nothing was changed, because this node of kcoord does not pass the request to the cluster. "+
 			"Run the same release with the same features.scope on all nodes."), nil
 	}
@@ -75,7 +75,7 @@ func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesReque
 	return h.Handle(c.Context(), req)
 }
 
-// awaitShown waits until all ports of this node announce the levels of a request, or until ctx ends.
+// awaitShown waits until all ports of this node announce the feature levels that r has requested, or until ctx ends.
 func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 	up := s.o.Upstream
 	for {
@@ -95,10 +95,11 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 	}
 }
 
-// updateOwnFeatures changes only the features of kcoord's own records. As in Kafka, either all updates are made or none. A safe
-// downgrade is backward compatible and loses no stored data. An unsafe downgrade is forced. The response is sent when the version
-// has changed, and the records are rewritten later. A request that names only share.version and streams.version goes to the
-// broker instead.
+// updateOwnFeatures handles an UpdateFeatures request by changing only the features of kcoord's own records. As in Kafka, either
+// all updates are made or none. A safe downgrade is backward compatible and loses no stored data. An unsafe downgrade is forced.
+// The client gets the response once the finalized version has changed. kcoord rewrites the records later.
+//
+// A request that names only share.version and streams.version is forwarded to the broker.
 func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
 	if !c.srv.o.Embedded && updatesOnlyBrokerGroups(req) {
 		resp, err := k.ForwardAsIs(req)
@@ -121,7 +122,7 @@ func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) 
 	if v == nil || c.IsFollower() {
 		resp := kmsg.NewPtrUpdateFeaturesResponse()
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
-		if v != nil { // the leader could not be asked; clients retry after this code
+		if v != nil { // the leader could not be asked; clients retry after NOT_CONTROLLER
 			resp.ErrorCode = kerr.NotController.Code
 		}
 		k.CompleteWith(resp)
@@ -164,7 +165,8 @@ func (u *featureUpdate) refuse(feature, format string, args ...any) {
 	}
 }
 
-// plan turns the request into a change of the finalized version. The result refused is true if an update is invalid.
+// plan turns the request into a change of the finalized version. Its second result is true if one of the requested updates is
+// invalid.
 func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.Change, refused bool) {
 	to := now
 	named := map[string]bool{}
@@ -240,7 +242,8 @@ func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, 
 	}
 }
 
-// withResult returns the update with the result of the change.
+// withResult returns a copy of u that includes the outcome of the feature change. If err is not nil, the copy refuses the update
+// and gives the reason.
 func (u featureUpdate) withResult(err error) featureUpdate {
 	var lossy *upgrade.LossyError
 	switch {

@@ -41,7 +41,7 @@ func hasAddresses(key, version int16) bool {
 	return false
 }
 
-// addresses replaces brokers' addresses with those of a gateway.
+// addresses is a rewriter that puts a gateway's addresses into a response, in place of the brokers' own.
 type addresses struct {
 	gateway *Gateway
 	host    string // the host that the client has connected to
@@ -68,8 +68,8 @@ type brokerList struct {
 	isEmptyOnError    bool // an empty list means that the response has an error, so no extra brokers are added
 }
 
-// rewrite reads a list of brokers and appends it to out with the gateway's addresses. Brokers without such an address
-// are left out. It also returns the ids of the remaining brokers, without the fenced ones.
+// rewrite reads a list of brokers from w, and appends it to out with the gateway's addresses. It leaves out the brokers that have
+// no address at the gateway. The second result has the ids of the appended brokers that are not fenced.
 func (a addresses) rewrite(l brokerList, w *wire.Walker, out []byte) (_ []byte, usable []int32) {
 	type broker struct {
 		id        int32
@@ -207,7 +207,7 @@ func (a addresses) appendCluster(version int16, w *wire.Walker, out []byte) []by
 	return out
 }
 
-// replaceController applies reachableController to the id at the start of field.
+// replaceController overwrites the controller id in the first four bytes of field with the id that reachableController chooses.
 func replaceController(field []byte, usable []int32) {
 	binary.BigEndian.PutUint32(field, uint32(reachableController(int32(binary.BigEndian.Uint32(field)), usable)))
 }

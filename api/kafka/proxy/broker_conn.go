@@ -22,8 +22,8 @@ var ErrBroker = errors.New("the broker cannot be reached or has closed the conne
 // brokerError wraps the error of a connection to a broker.
 func brokerError(err error) error { return fmt.Errorf("%w: %w", ErrBroker, err) }
 
-// Responses is notified when the broker's responses arrive. The client's connection implements it, because it must keep the order
-// of all responses, and kcoord's own responses go between those of the broker.
+// Responses is the interface through which a BrokerConn announces the broker's responses. The client's connection implements it.
+// That connection must keep all responses in order, and kcoord's own responses go between those of the broker.
 type Responses interface {
 	// Arrived is called when the broker has begun to send the next response. The argument size is the length of the frame without
 	// its first four bytes. Arrived returns false if correlationID is not the expected one. The client's connection calls Relay
@@ -40,7 +40,7 @@ type BrokerConn struct {
 	in      wire.Reader
 	gateway *Gateway      // if nil, responses keep the brokers' own addresses
 	host    string        // the host that the client has connected to; empty until a gateway needs it
-	relayed chan struct{} // signals that a response has been relayed; buffered, because Arrived may call Relay
+	relayed chan struct{} // signals that a response has been relayed; buffered, because Responses.Arrived may call Relay on the goroutine that receives the signal
 	stop    chan struct{} // closed when the client's connection ends
 	stopped chan struct{} // closed when ReadResponses has returned
 
@@ -131,7 +131,7 @@ func (b *BrokerConn) KeepAlive(req kmsg.Request, clientID string) {
 		return
 	}
 	defer b.sending.Unlock()
-	id := -1 - rand.Int32N(math.MaxInt32) // clients count upwards from zero
+	id := -1 - rand.Int32N(math.MaxInt32) // a negative correlation id does not collide with the client's ids, which count upwards from zero
 	if b.pingID.CompareAndSwap(0, id) {
 		frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, id)
 		_, _ = b.nc.Write(frame) // ReadResponses notices a failure

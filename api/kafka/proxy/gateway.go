@@ -208,8 +208,8 @@ func (g *Gateway) Advertised(host string) map[int32]Address {
 	return all
 }
 
-// Route makes Address return these addresses, which may belong to other gateways. The remaining brokers keep this gateway's
-// ports.
+// Route makes the method Address return the addresses in byBroker, which may belong to other gateways. Brokers that are not in
+// byBroker keep this gateway's ports.
 func (g *Gateway) Route(byBroker map[int32]Address) {
 	for id, at := range byBroker {
 		if latest, ok := g.latestRoutes.Load(id); !ok {

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// checkOrder returns error codes for the batches that would overtake their producer's first batch in a partition. It may wait, so
-// it runs before the request counts as in flight.
+// checkOrder returns error codes for the batches that would overtake their producer's first batch in a partition. It may wait for
+// the responses to earlier requests. Call it before the transaction's shard counts the request as in flight.
 func (c *ProduceChecker) checkOrder(client Client, version int16, p *Produce, producer txn.Producer) firstbatch.Codes {
 	if c.Order == nil || p.request.Acks == 0 { // with acks=0, a producer gets no responses and retries no batch
 		return nil

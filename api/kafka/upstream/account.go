@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// handshakeTimeout limits a TLS handshake. On a busy broker, it takes much longer than the TCP connect.
+// handshakeTimeout limits a TLS handshake. On a busy broker, the handshake takes much longer than the TCP connect.
 const handshakeTimeout = 10 * time.Second
 
 // Handshake starts TLS on a new connection to an address. A nil Handshake means that TLS is not used.
@@ -59,8 +59,8 @@ type Account struct {
 	SASL sasl.Mechanism // nil: no login
 	// SpellKeys rewrites a message about a failed login, so that it names the settings as the user writes them. It may be nil.
 	SpellKeys func(message string) string
-	// Guard checks which local user listens at an address before kcoord sends anything there. In a Broker, it also applies to the
-	// connections of clients.
+	// Guard checks which local user listens at an address before kcoord sends anything there. A Broker that has this Account also
+	// applies the check to the connections that it opens for clients.
 	Guard Guard
 	// Shared is set only if the broker's listener moves to another address, so that a sidecar can take over its port.
 	Shared *SharedPort
@@ -80,9 +80,9 @@ func (g Guard) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 }
 
-// SharedPort describes a broker's listener that moves from the address Listen to the address Upstream, to leave its port to a
-// sidecar. kcoord's account connects to whichever address the broker uses. So a node can lead its quorum before its own broker
-// has moved.
+// SharedPort describes a broker's listener that moves from the address Listen to the address Upstream, so that a sidecar can take
+// over its port. For its own connections, kcoord tries Upstream first and then Listen. So a node can reach its broker, and lead
+// its quorum, before that listener has moved.
 type SharedPort struct {
 	Upstream, Listen string
 	TLS              Handshake // the handshake for connections to Listen

@@ -81,7 +81,7 @@ func (b *Broker) watchAuthorizers(ctx context.Context) {
 		retry = nil
 		live := b.liveAddresses()
 		if len(live) == 1 {
-			live = nil // refreshAuthorizer already asks the only broker
+			live = nil // with a single broker, skip the requests below: refreshAuthorizer already asks that broker
 		}
 		for _, addr := range live {
 			if answer, err := b.hasAuthorizerAt(ctx, addr); err == nil {
@@ -105,15 +105,15 @@ func (b *Broker) hasAuthorizerAt(ctx context.Context, addr string) (bool, error)
 	return l.hasAuthorizer(ctx, versions)
 }
 
-// hasAuthorizer asks the broker whether it has an authorizer. This needs no rights, because only a broker without an authorizer
-// answers DescribeAcls with SECURITY_DISABLED. Call open first.
+// hasAuthorizer asks the broker whether it has an authorizer. Only a broker without an authorizer answers DescribeAcls with
+// SECURITY_DISABLED. So even a denied request gives the answer, and kcoord needs no rights. Call open first.
 func (l *link) hasAuthorizer(ctx context.Context, versions *kmsg.ApiVersionsResponse) (bool, error) {
 	last := cluster.MaxVersion(versions, kmsg.DescribeACLs)
 	if last < 0 {
 		return false, nil
 	}
 	req := &kmsg.DescribeACLsRequest{
-		Version: min(last, 2), ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: new(SoftwareName), // matches no ACL
+		Version: min(last, 2), ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: new(SoftwareName), // a filter that matches no ACL
 		ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}
 	resp := req.ResponseKind().(*kmsg.DescribeACLsResponse)

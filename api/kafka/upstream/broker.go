@@ -16,8 +16,8 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/groupconfig"
 )
 
-// After a request that changes topics, the view is refreshed fastRefreshes times, fastRefresh apart. A broker may respond to such
-// a request before its metadata shows the change.
+// After a request that changes topics, kcoord refreshes its topic metadata fastRefreshes times, at intervals of fastRefresh. One
+// refresh is not enough, because a broker may respond to the request before its metadata shows the change.
 const (
 	fastRefresh   = 100 * time.Millisecond
 	fastRefreshes = 10
@@ -58,7 +58,7 @@ type Broker struct {
 	dispute     dispute
 	isReady     bool   // whether the channel ready is closed
 	hasCompared bool   // whether the first list of topics was compared with that of a second broker
-	tries       int    // counts the attempts to refresh; stops when the channel tried is closed
+	tries       int    // number of attempts to refresh; the count stops once Broker.tried is closed
 	refusals    int    // number of responses in a row that came from another cluster
 	bypassAddr  string // the address that the last bypass warning named, or unknownBroker; empty: no warning
 }
@@ -216,8 +216,8 @@ func (b *Broker) run(ctx context.Context) {
 	}
 }
 
-// countTry counts an attempt to refresh, and closes b.tried once an attempt has succeeded or all seeds were tried. That can take
-// several attempts, because each asks only the first seed that accepts a connection.
+// countTry counts an attempt to refresh the metadata. It closes b.tried once an attempt has succeeded, or once all seed brokers
+// were tried. Trying all seeds can take several attempts, because one attempt asks only the first seed that accepts a connection.
 func (b *Broker) countTry(err error) {
 	select {
 	case <-b.tried:
@@ -231,7 +231,7 @@ func (b *Broker) countTry(err error) {
 	}
 }
 
-// takeQuestions returns the questions that are waiting now.
+// takeQuestions drains the channel without blocking, and returns the topic lookups that were waiting in it.
 func takeQuestions(from <-chan *question) (waiting []*question) {
 	for {
 		select {

@@ -29,12 +29,13 @@ func (b *Broker) supports(key kmsg.Key, version int16) bool {
 const (
 	// maxTopicName is the length of the longest name that Kafka allows.
 	maxTopicName = 249
-	// catalogWait limits how long a subscription waits for the broker. If the broker takes longer, a later refresh finds the
-	// topics.
+	// catalogWait limits how long UpdateCatalog and RefreshCatalog wait for the broker. If the broker takes longer, a later
+	// refresh of the metadata finds the topics.
 	catalogWait = time.Second
 )
 
-// UpdateCatalog asks the broker for those topics of a subscription that may be new.
+// UpdateCatalog takes the topic names that a group member subscribes to. It asks the broker for those that kcoord does not know,
+// because they may be new.
 func (t *Topics) UpdateCatalog(ctx context.Context, names []string) {
 	var unknown []string
 	for _, name := range names {
@@ -59,8 +60,9 @@ func (t *Topics) askForCatalog(ctx context.Context, q *question) {
 	_ = t.await(ctx, t.b.questions, q) // the next refresh tries again
 }
 
-// noteForCatalog records a topic for the next catalog if the topic is new or has more partitions. It ignores a lower number of
-// partitions, which comes from a broker that lags.
+// noteForCatalog records a topic for the next catalog, which is the snapshot of topics that consumer groups assign from. It does
+// so if the topic is new or has gained partitions. It ignores a decrease in partitions, because that comes from a broker that
+// lags.
 func (t *Topics) noteForCatalog(topic *Topic) {
 	listed, _ := t.Catalog().ByName(topic.Name)
 	if noted, ok := t.catalogChanges[topic.Name]; ok {
@@ -71,7 +73,8 @@ func (t *Topics) noteForCatalog(topic *Topic) {
 	}
 }
 
-// noteDeleted records that a topic was deleted. Its name is hidden until OnDeleted has succeeded.
+// noteDeleted records that a topic was deleted. A new topic with the same name stays hidden until the callback OnDeleted has
+// succeeded.
 //
 // REQUIRES: mu held.
 func (t *Topics) noteDeleted(name string) {
@@ -81,7 +84,7 @@ func (t *Topics) noteDeleted(name string) {
 
 // publishCatalog replaces the catalog if topics have changed, or if there is none yet.
 func (t *Topics) publishCatalog() {
-	previous, version := t.Catalog(), time.Now().UnixMilli() // records store the version, so it must also grow across restarts
+	previous, version := t.Catalog(), time.Now().UnixMilli() // the version is a timestamp: records store it, so it must keep growing after a restart
 	if previous != nil {
 		if len(t.catalogChanges) == 0 {
 			return

@@ -58,8 +58,9 @@ func (b *Broker) checkCluster(resp *kmsg.MetadataResponse) error {
 	return err
 }
 
-// checkStartingBroker checks and stores the cluster id of a sidecar's broker whose Metadata lists no brokers yet. With ZooKeeper,
-// a broker learns that list from the controller, whose requests may have to pass through this sidecar.
+// checkStartingBroker checks and stores the cluster id of a sidecar's broker while that broker's Metadata still lists no brokers.
+// The sidecar cannot wait for the list. With ZooKeeper, the broker gets the list from the controller, and the controller's
+// requests may have to pass through this sidecar.
 func (b *Broker) checkStartingBroker(resp *kmsg.MetadataResponse) error {
 	if _, known := b.Cluster(); known || b.gateway() || resp.ClusterID == nil || *resp.ClusterID == "" {
 		return nil
@@ -71,8 +72,8 @@ func (b *Broker) checkStartingBroker(resp *kmsg.MetadataResponse) error {
 	return nil
 }
 
-// awaitClusterID is like awaitCluster, but returns at once on a sidecar whose broker has already reported the cluster id, even
-// without a complete refresh.
+// awaitClusterID is like awaitCluster. But on a sidecar it returns at once if the broker has already reported the cluster id,
+// even if no refresh of the metadata has completed.
 func (b *Broker) awaitClusterID(ctx context.Context) error {
 	if _, known := b.Cluster(); known && !b.gateway() {
 		return nil

@@ -12,8 +12,9 @@ import (
 	"github.com/kcoord/kcoord/api/internal/exchange"
 )
 
-// Login is a SASL mechanism whose password can change while kcoord runs. The brokers and kcoord never get a new password at the
-// same moment. So if a broker refuses the newest password, the link tries older ones. Open connections stay open.
+// Login is a SASL mechanism whose password can change while kcoord runs. A new password does not reach the brokers and kcoord at
+// the same moment. So if a broker refuses the newest password, kcoord tries older ones. A change of the password closes no
+// connection.
 type Login struct {
 	log zerolog.Logger
 
@@ -23,7 +24,7 @@ type Login struct {
 	accepted *credentials   // the credentials of the latest successful login; nil before the first one
 }
 
-// credentials is one version of a Login.
+// credentials is the SASL mechanism for one of the passwords of a Login.
 type credentials struct {
 	sasl.Mechanism
 	hasWorked, hasWarned bool // protected by Login.mu
@@ -106,7 +107,7 @@ func (l *link) startWithAnyPassword(ctx context.Context) error {
 	l.backoff.tried = newest
 	var refusal error // the error with which the newest password failed
 	for _, c := range append([]*credentials{newest}, older...) {
-		l.credentials, l.addr = c, addr // ask the same broker
+		l.credentials, l.addr = c, addr // reset the address, so that each password is tried at the same broker
 		err := l.start(ctx, l.fallback.versions())
 		if err == nil {
 			g.noteAccepted(c, refusal)

@@ -3,11 +3,13 @@
 //
 // # The view of topics
 //
-// The coordinator makes two decisions with this view. A wrong one could delete offsets.
+// The view is kcoord's cache of topic metadata. A question is a lookup of topics that goes to the broker. The
+// coordinator makes two decisions with the view. A wrong decision could delete offsets.
 //
 // Does a topic exist? Every commit depends on this.
 //
-//   - If a topic exists, kcoord remembers this for one refresh, or for MaxAge while the broker cannot be reached.
+//   - If a topic exists, kcoord remembers this until the next refresh of the metadata. While the broker cannot be
+//     reached, kcoord remembers it for MaxAge.
 //   - If a topic does not exist, kcoord does not remember this. When a commit for the topic arrives, kcoord asks the
 //     broker again. Questions that arrive meanwhile share the next request, so a burst causes only one request at a
 //     time.
@@ -59,8 +61,9 @@
 //
 // A broker sees all clients at kcoord's address, so their connections count against the same limits as kcoord's own.
 // The links for the view of topics, for markers and for producer ids therefore connect early and stay open, also on a
-// follower (KeepOpen). After a broker's restart they compete with the clients, and may have to wait for a free place.
-// kcoord closes no client's connection for them, because it cannot tell a full broker from an overloaded one.
+// follower (KeepOpen). After a broker's restart these links compete with the clients, and may have to wait until the
+// broker accepts another connection. kcoord closes no client's connection to make room, because it cannot tell a full
+// broker from an overloaded one.
 //
 // A request quota delays the next request of a connection. Links add this delay to their timeouts. Markers are exempt
 // from quotas.

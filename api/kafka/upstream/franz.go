@@ -46,7 +46,7 @@ func (b *Broker) ClientOptions() []kgo.Opt {
 			return dialChecked(ctx, b.upstreamLink())
 		}
 		nc, err := dialChecked(ctx, b.linkTo(addr))
-		if errors.Is(err, errOwnAddress) && !b.gateway() { // the broker has begun to advertise its sidecar since the last refresh
+		if errors.Is(err, errOwnAddress) && !b.gateway() { // addr leads to this sidecar: the broker has begun to advertise that address since the last refresh
 			return dialChecked(ctx, b.upstreamLink())
 		}
 		return nc, err
@@ -86,8 +86,8 @@ func (r *redirectedLogin) Close() {
 	}
 }
 
-// franzConn reports a TCP reset if the broker closes the connection before its first response. franz-go tries an older version of
-// ApiVersions only after a reset.
+// franzConn is a connection for franz-go. If the broker closes the connection before its first response, Read returns a TCP reset
+// instead of EOF. The reason is that franz-go tries an older version of ApiVersions only after a reset.
 type franzConn struct {
 	net.Conn
 	isAnswered bool

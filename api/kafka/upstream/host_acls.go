@@ -30,7 +30,8 @@ const (
 	unsupportedACLPause = 10 * time.Minute
 )
 
-// maxACLFailures is how many reads in a row a running broker may leave unanswered before that counts as a refusal.
+// maxACLFailures limits the failed reads of the ACLs in a row. If a running broker leaves this many reads unanswered, kcoord
+// treats the broker as refusing to show its ACLs.
 const maxACLFailures = 3
 
 // hostACLs has the latest ACLs that a broker has shown.
@@ -43,7 +44,7 @@ type hostACLs struct {
 
 	// Only watchHostACLs uses these fields.
 	failures  int   // the number of failed reads in a row; starts again when wasHidden changes
-	wasHidden bool  // whether the broker refused those reads (hostacl.ErrHidden), as opposed to not answering
+	wasHidden bool  // true if the broker refused the latest failed read (hostacl.ErrHidden), false if it did not answer
 	hadAny    bool  // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
 	reported  *bool // the latest value for which Options.OnHostACLs has returned no error
 }
@@ -56,8 +57,9 @@ func (h *hostACLs) init(isWatched bool) {
 	}
 }
 
-// assumedNoACLs is the empty set that kcoord assumes if an authorizer has answered only with errors. Unlike noACLs, it stops
-// applying when the broker denies kcoord the right to read the ACLs.
+// assumedNoACLs is the empty set of ACLs that kcoord assumes if an authorizer has answered only with errors. kcoord drops this
+// assumption if the broker later denies it the right to read the ACLs. The other empty set, noACLs, stays in use after such a
+// denial.
 var noACLs, assumedNoACLs = &hostacl.Set{}, &hostacl.Set{}
 
 var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)
@@ -88,11 +90,11 @@ func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 
 func (b *Broker) lacksAuthorizer() bool { return b.o.WatchAuthorizer && !b.MayHaveAuthorizer() }
 
-// watchHostACLs keeps reading the ACLs. It has its own goroutine and link, so that a long list of ACLs does not delay the
-// questions about topics.
+// watchHostACLs keeps reading the ACLs. It has its own goroutine and connection, so that a long list of ACLs does not delay
+// kcoord's Metadata requests.
 func (b *Broker) watchHostACLs(ctx context.Context) {
 	h, l := &b.hostACLs, b.link()
-	l.await, l.timeout = b.awaitClusterID, markerTimeout // not awaitCluster: with ZooKeeper, a broker gets ready only after requests have passed its sidecar
+	l.await, l.timeout = b.awaitClusterID, markerTimeout // awaitCluster could block: with ZooKeeper, a broker becomes ready only after its sidecar has forwarded requests to it
 	defer l.close()
 	h.hadAny = b.o.HadHostACLs != nil && *b.o.HadHostACLs
 	ready := b.ready
@@ -118,7 +120,7 @@ func (b *Broker) watchHostACLs(ctx context.Context) {
 func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 	h := &b.hostACLs
 	if err := l.open(ctx); err != nil {
-		if isLoginError(err) { // clients can still reach the broker with their own logins, so they need a result
+		if isLoginError(err) { // clients can still log in to the broker themselves, so they must not keep waiting for the ACLs
 			b.keepHostACLs(err, "correct its account's login")
 		}
 		return minACLPause
@@ -138,12 +140,12 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		h.failures, h.wasHidden = 0, isHidden
 	}
 	known := h.set.Load()
-	isRefusing := known != nil && known.WhyUnknown() != nil // kcoord refuses clients while the ACLs are unknown; one more error must not make it assume that there are none
+	isRefusing := known != nil && known.WhyUnknown() != nil // kcoord refuses clients while the ACLs are unknown; a single further error must not make kcoord assume that there are no ACLs
 	if h.failures++; ctx.Err() != nil || !isDenied && (!isHidden || isRefusing) && h.failures < maxACLFailures {
 		return minACLPause
 	}
 	l.close()
-	if isHidden && !isDenied && !h.hadAny { // an authorizer that cannot list ACLs has rules of its own
+	if isHidden && !isDenied && !h.hadAny { // the authorizer cannot list ACLs, so assume that it uses its own rules and has no ACLs
 		if known == nil || isRefusing {
 			h.failures = 1
 			h.set.Store(assumedNoACLs)
@@ -175,7 +177,7 @@ func (b *Broker) keepHostACLs(cause error, advice string) {
 	problem := "kcoord cannot read the ACLs, so new ACLs for hosts do not hold: " + advice
 	if known := h.set.Load(); known == nil || known.WhyUnknown() != nil {
 		problem = "kcoord cannot read the ACLs, so it refuses clients from other addresses than its own: " + advice
-		h.set.Store(hostacl.Unknown(errors.New(problem))) // a new pointer makes clients try again to read the ACLs over their own connections
+		h.set.Store(hostacl.Unknown(errors.New(problem))) // store a new value each time: when the pointer changes, kcoord tries again to read the ACLs over each client's own connection
 	}
 	if old := h.problem.Swap(&problem); old == nil || *old != problem {
 		b.o.Log.Error().Err(cause).Msg(problem)

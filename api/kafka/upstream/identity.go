@@ -92,8 +92,8 @@ func Greet(ask Ask, software Software) (Greeting, error) {
 // process, so it can never reach a different broker.
 func (b *Broker) HasAddress() bool { return b.o.Addr != "" || b.gateway() }
 
-// CheckIdentity returns an error unless a connection leads to a broker of kcoord's cluster that has this node id. The
-// node id -1 means the broker behind a sidecar, or any broker in gateway mode. Call it after the SASL login.
+// CheckIdentity returns an error unless the broker behind a connection belongs to kcoord's cluster and has the given node id. The
+// node id -1 means the broker behind a sidecar, or any broker in gateway mode. Call CheckIdentity after the SASL login.
 func (b *Broker) CheckIdentity(ask Ask, g Greeting, node int32) error {
 	c, _ := b.Cluster()
 	if node >= 0 {
@@ -131,8 +131,9 @@ func (b *Broker) checkIdentity(ask Ask, g Greeting, want Cluster) error {
 	return b.checkNodeID(ask, g, want)
 }
 
-// checkNodeID checks the node id of a broker without KIP-1242. Such a broker refuses to describe the settings of any
-// other node. The request needs DESCRIBE_CONFIGS on the cluster; without this right, the node id stays unchecked.
+// checkNodeID checks the node id of a broker without KIP-1242. It asks the broker to describe the settings of the expected node
+// id, and a broker with another id refuses that. The request needs DESCRIBE_CONFIGS on the cluster. Without this right, the node
+// id stays unchecked.
 func (b *Broker) checkNodeID(ask Ask, g Greeting, want Cluster) error {
 	paused := &b.nodeCheckDenied
 	if at := paused.Load(); want.NodeID < 0 || g.MaxVersion(kmsg.DescribeConfigs) < 1 || at != nil && time.Since(*at) < nodeCheckPause {

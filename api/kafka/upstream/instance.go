@@ -18,8 +18,8 @@ const SoftwareName = "kcoord"
 // QuorumPrefix is the prefix of a quorum's instance id. All nodes share this id, because they have the same groups.
 const QuorumPrefix = "quorum-"
 
-// instanceTag is the tagged field that contains the instance in ApiVersions responses. Kafka's own tags are small
-// numbers.
+// instanceTag is the tagged field of ApiVersions responses that contains the instance id, which identifies a kcoord. It does not
+// collide with Kafka's own tags, which are small numbers.
 const instanceTag = 0x6b636f // "kco"
 
 // SetInstance adds the instance id, which identifies this kcoord, to an ApiVersions response. The version of the response must be

@@ -35,8 +35,8 @@ func (b *Broker) KeepOpen(m *Markers, p *ProducerIDs) (stop func()) {
 			})
 		})
 	}
-	// The ping is a Metadata request. If the link leads to another sidecar, that sidecar forwards the request, which also keeps
-	// its own connection to its broker open.
+	// The ping is a Metadata request. If the link leads to another sidecar, that sidecar forwards the request. So the ping also
+	// keeps the connection between that sidecar and its broker open.
 	ping := func(l *link) error {
 		_, err := l.metadata(ctx, []string{}, nil)
 		return err

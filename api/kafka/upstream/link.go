@@ -34,7 +34,7 @@ type link struct {
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
 	denials         *denials                        // may be nil
 	fallback        *fallback                       // may be nil
-	clientID        *string                         // nil: the default; with cluster.ClientID, the link also sends this node's key, so that sidecars pass its requests to their brokers
+	clientID        *string                         // nil: the default id. If it is cluster.ClientID, the link also sends this node's key (see package nodekey), so that sidecars forward the link's requests to their brokers
 	cannotConnect   atomic.Bool                     // the latest attempt has failed; any goroutine may read this
 	nc              net.Conn
 	isNew           bool // the connection was used only for ApiVersions and the login so far
@@ -149,8 +149,8 @@ func (l *link) metadata(ctx context.Context, names []string, ids [][16]byte) (*k
 	return resp, nil
 }
 
-// topics requests some topics. Kafka ignores names in a request that contains ids. So names and ids need separate
-// requests.
+// topics fetches the metadata of the topics with the given names and ids. Kafka ignores names in a request that contains ids, so
+// names and ids need separate requests.
 func (l *link) topics(ctx context.Context, names []string, ids [][16]byte) (*kmsg.MetadataResponse, error) {
 	if len(names) == 0 {
 		return l.metadata(ctx, nil, ids)

@@ -36,7 +36,7 @@ type loginBackoff struct {
 	failures int
 	err      error
 	until    time.Time
-	tried    *credentials // the newest credentials at the latest attempt; a change of the password ends the pause
+	tried    *credentials // the credentials that were newest at the latest attempt; the pause ends early if newer ones replace them
 }
 
 // backOff starts a pause if err is a LoginError, and all brokers were tried. It returns err.
@@ -142,7 +142,7 @@ func (l *link) explainMissingLogin(ctx context.Context, err error) error {
 
 // explainAlert replaces the result of a read if the broker has sent a TLS alert instead of a response.
 func explainAlert(head []byte, err error) error {
-	// An alert record has the type 21, the version 3.x and the length 2.
+	// A TLS alert record begins with the type 21, the version 3.x and the length 2.
 	if head[0] == 21 && head[1] == 3 && head[3] == 0 && head[4] == 2 {
 		return loginErrorf("the broker's listener uses TLS: set security.protocol to SSL or SASL_SSL")
 	}

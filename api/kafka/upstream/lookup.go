@@ -10,8 +10,8 @@ import (
 type Lookup struct {
 	topics            *Topics
 	offsetsPartitions int32
-	names             []string   // names that Ask asks for
-	ids               [][16]byte // ids that Ask asks for
+	names             []string   // topic names that the method Ask will request from the broker
+	ids               [][16]byte // topic ids that the method Ask will request from the broker
 
 	ByName map[string]*Topic
 	ByID   map[[16]byte]*Topic
@@ -24,7 +24,8 @@ func (t *Topics) Lookup(offsetsPartitions int32) *Lookup {
 	return &Lookup{topics: t, offsetsPartitions: offsetsPartitions, ByName: map[string]*Topic{}, ByID: map[[16]byte]*Topic{}}
 }
 
-// AddName looks for a topic and its partitions in the local view.
+// AddName adds a topic to the lookup, and looks for it in the cached metadata. If the topic or one of the partitions is not
+// there, Ask will request the topic from the broker.
 func (l *Lookup) AddName(name string, partitions ...int32) {
 	if name == txn.OffsetsTopic {
 		l.ByName[name] = &Topic{Name: name, Partitions: l.offsetsPartitions}
@@ -78,8 +79,8 @@ func (l *Lookup) Has(topic string, partition int32) bool {
 	return t != nil && t.Has(partition)
 }
 
-// Result returns a topic after a call of Ask, or nil if the topic does not exist or is not known. The argument err is
-// the error that Ask has returned.
+// Result returns the named topic after a call of Ask. The argument err is the error that Ask has returned. The result is nil if
+// the topic does not exist, or if Ask has failed and the cache has no usable entry for the topic.
 func (t *Topics) Result(name string, err error) *Topic {
 	if err != nil {
 		return t.Find([]byte(name))

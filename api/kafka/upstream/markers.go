@@ -39,7 +39,7 @@ type markerLink struct {
 	mu  sync.Mutex // held while a request is under way
 	l   *link
 	max int16 // the highest version of WriteTxnMarkers that the broker supports
-	// describes is true if the broker has DescribeProducers.
+	// describes reports whether the broker supports the DescribeProducers API.
 	describes bool
 }
 

@@ -16,8 +16,8 @@ const (
 	// confirmWait limits how long kcoord waits for the brokers to confirm a new topic id. Lookups of topics for clients are
 	// queued meanwhile, and give up after 2.5 s.
 	confirmWait = 1500 * time.Millisecond
-	// confirmPauses sets the pause after a failed attempt, as a multiple of that attempt's duration. The pause is at least
-	// fastRefresh.
+	// confirmPauses sets the pause after a failed attempt to confirm a new topic id. The pause is this multiple of the attempt's
+	// duration, but at least fastRefresh.
 	confirmPauses = 4
 	// lastingDispute is how long brokers may disagree about a topic's id before kcoord warns. With Kafka's default settings, a
 	// dead broker disappears from the metadata within this time, so it causes no warning.
@@ -32,9 +32,9 @@ type dispute struct {
 	warnAt, retryAt time.Time
 }
 
-// confirmReplaced asks the live brokers to confirm each topic whose id in the response differs from its id in the view. If they
-// do not, it sets an error for that topic in the response, and the topic counts as missing. The rest of the response stays
-// usable. Call it for each response before the view is updated.
+// confirmReplaced finds the topics whose id in a Metadata response differs from the cached id. It asks the live brokers to
+// confirm the new ids. A topic whose id is not confirmed gets an error code in the response, and counts as missing. The rest of
+// the response stays usable. Call confirmReplaced for each response before the cache is updated.
 func (b *Broker) confirmReplaced(ctx context.Context, l *link, resp *kmsg.MetadataResponse) {
 	replaced := b.topics.replacedIn(resp)
 	if len(replaced) == 0 {
@@ -78,8 +78,8 @@ func (b *Broker) noteDispute(began time.Time, ids map[string][16]byte, err error
 // agreed returns the topic ids on which all answering brokers agree. It asks each broker on a new connection. A gateway needs
 // answers from all brokers. A sidecar needs only a majority, because a live broker cannot be reached while its sidecar is down.
 //
-// The list of brokers must come from a recent response. Such a list leaves out a broker that is cut off from the cluster, which
-// would show old ids forever.
+// The argument brokers must come from a recent Metadata response, so that it leaves out brokers that are cut off from the
+// cluster. Such a broker would show old ids forever.
 func (b *Broker) agreed(ctx context.Context, brokers []kmsg.MetadataResponseBroker, ids map[string][16]byte) (map[string][16]byte, error) {
 	var names []string // nil requests all topics
 	if len(ids) <= maxNamed {

@@ -222,8 +222,8 @@ func (b *Broker) liveAddresses() []string {
 	return all
 }
 
-// startingWith rotates a list of addresses to begin with a given one. So each broker gets its turn, even if others
-// fail.
+// startingWith rotates a list of addresses so that it begins with first. If first is not in the list, it is put in front. Callers
+// try the addresses in this order, so that each broker gets its turn even if others fail.
 func startingWith(first string, all []string) []string {
 	if first == "" {
 		return all
