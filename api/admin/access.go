@@ -27,9 +27,9 @@ import (
 type Access struct {
 	TLS    *tls.Config // nil: no TLS
 	Tokens *Tokens     // may be nil
-	// AsksKernel makes the server refuse callers without credentials. The only exception is a local user whom the kernel
-	// identifies as an operator of this machine, and only if AdmitsOperators is true. The connections must come from
-	// localuser.Listen.
+	// AsksKernel makes the server refuse callers without credentials, unless they are local operators and AdmitsOperators is
+	// true. The server asks the kernel which local user has opened the connection: see localuser.User.IsOperator. The connections
+	// must come from localuser.Listen.
 	AsksKernel bool
 
 	// OnAdmit gets the remote address of each call that passes authentication. It may be nil.
@@ -42,8 +42,8 @@ func (a Access) HasCredentials() bool { return a.Tokens != nil || a.NeedsCertifi
 // NeedsCertificates reports whether the API uses mutual TLS.
 func (a Access) NeedsCertificates() bool { return a.TLS != nil && a.TLS.ClientAuth != tls.NoClientCert }
 
-// AdmitsOperators reports whether the operators of this machine get the role "write" without credentials. Tokens do not take this
-// access away as long as all of them are read-only, such as a token for Prometheus.
+// AdmitsOperators reports whether the operators of this machine get the role "write" without credentials. They lose this access
+// if any token has the role "write". Read-only tokens, such as one for Prometheus, do not affect it.
 func (a Access) AdmitsOperators() bool {
 	return a.AsksKernel && !a.NeedsCertificates() && (a.Tokens == nil || !a.Tokens.HasWriter())
 }
@@ -203,9 +203,9 @@ func (id identity) checkWrite() error {
 // UserKey is the key of the gRPC metadata in which kcoord's commands send the name of their user.
 const UserKey = "kcoord-user-bin"
 
-// userOf returns the operating system user who made a call. It prefers the user that the kernel reports to the name that the
-// client sends. The exceptions are root and kcoord's own user: they may send another name, as they do under sudo. kcoord trusts
-// them because they could edit the log anyway.
+// userOf returns the operating system user who made a call. If the kernel has identified the user, userOf ignores the name that
+// the client sends. The exceptions are root and kcoord's own user: they may send another name, as they do under sudo. kcoord
+// trusts them because they could edit its data anyway.
 func userOf(ctx context.Context) string {
 	claimed, verified := header(ctx, UserKey), identityOf(ctx).local
 	if verified.Name == "" || verified.OwnsData() && claimed != "" {

@@ -42,9 +42,9 @@ type backups struct {
 func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backups_SaveBackupServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	// A backup must have all acknowledged records, which is certain only on the leader. Any reply from a shard proves that this
-	// node still leads. The reply to an Inspect request does not depend on the broker, even if the broker owns the group. So a
-	// backup needs no broker.
+	// Check that this node still leads, because only the leader is certain to have all acknowledged records. Any reply from a
+	// shard proves that. The check uses an Inspect request, because a shard answers it without asking the broker, even if the
+	// broker owns the group. So a backup works without a broker.
 	probe := ownership.Inspect{Name: entity.Name{Kind: entity.Group, ID: "kcoord-backup"}}
 	if _, err := inspect.AskGroup[group.Response](ctx, b.coordinator, probe); err != nil {
 		return err
@@ -54,8 +54,8 @@ func (b *backups) SaveBackup(_ *adminpb.SaveBackupRequest, stream adminpb.Backup
 	default:
 		return status.Errorf(codes.ResourceExhausted, "%d other backups are being saved: wait for them, or stop them", maxSaving)
 	}
-	// Send blocks while the client does not read. So another goroutine reads the log. That goroutine can release the log when
-	// this node stops leading, even while Send blocks.
+	// stream.Send blocks while the client does not receive. So a separate goroutine reads kcoord's log for the backup. That
+	// goroutine can release the log when this node stops leading, even while Send blocks.
 	w := &chunkWriter{ctx: ctx, draining: b.draining, chunks: make(chan *adminpb.SaveBackupResponse)}
 	var failure error
 	go func() {

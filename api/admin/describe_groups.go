@@ -103,8 +103,8 @@ func coordinatorOf(ctx context.Context, n *coordinator.Node, id string) *int32 {
 	return &found[0].NodeID
 }
 
-// addWatched adds the times of a group's latest commit and rebalance, which the broker does not report. The times come from the
-// watcher, so they are left out while it is behind.
+// addWatched adds the times of a group's latest commit and rebalance, which the broker does not report. They come from kcoord's
+// watcher, which follows the broker's groups. addWatched adds nothing while the watcher is behind the broker.
 func addWatched(ctx context.Context, n *coordinator.Node, d *adminpb.DescribedGroup, req *adminpb.DescribeGroupsRequest) {
 	if len(req.GetGroups()) == 1 {
 		_ = inspect.SyncWatcher(ctx, n, d.Group, inspect.SyncPatience)

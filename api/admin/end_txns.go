@@ -20,8 +20,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// PlanAbort plans to abort one transaction: the transaction of a transactional id, a transaction in doubt, or a hanging
-// transaction in a partition.
+// PlanAbort plans to abort one transaction. That is the open transaction of a transactional id, a hanging transaction in a
+// partition, or a transaction in doubt, whose decision a restore may have lost.
 func (t *transactions) PlanAbort(ctx context.Context, req *adminpb.PlanAbortRequest) (*adminpb.AbortPlan, error) {
 	switch {
 	case req.GetTopic() == "":
@@ -44,8 +44,9 @@ func (t *transactions) PlanCommit(ctx context.Context, req *adminpb.PlanCommitRe
 
 func isEpoch(n int32) bool { return n >= 0 && n == int32(int16(n)) }
 
-// planEnd plans the commit or abort of the one transaction that a request names. After a restore, a transactional id can have
-// several: an ongoing transaction, and others that are in doubt.
+// planEnd plans the commit or abort of the one transaction that a request names. After a restore from a backup, a transactional
+// id can have several open transactions: the ongoing one, and others that are in doubt because the restore may have lost their
+// decision.
 func (t *transactions) planEnd(ctx context.Context, req *adminpb.PlanCommitRequest, commit bool) (*adminpb.AbortPlan, error) {
 	id := req.GetTransactionalId()
 	switch {
@@ -78,7 +79,7 @@ const (
 		"Otherwise consumers may get a part of a transaction, or its records twice."
 )
 
-// planByID plans to end the transaction of a transactional id. It also returns the state of the id that it has checked.
+// planByID plans to end the transaction of a transactional id. It also returns the id's state, on which the plan is based.
 func (t *transactions) planByID(ctx context.Context, req *adminpb.PlanCommitRequest, commit bool) (*adminpb.AbortPlan, txn.Explanation, error) {
 	id := req.GetTransactionalId()
 	d, x, err := t.describe(ctx, id)
@@ -196,8 +197,8 @@ func checkRecords(p *adminpb.AbortPlan, answered map[entity.TopicPartition]bool)
 	return nil
 }
 
-// checkOffsets refuses to commit a transaction that lacks the offsets that its producer wanted to commit in it. That producer may
-// have lost its input partitions to another producer, which writes the same records.
+// checkOffsets refuses to commit a transaction if its producer tried to add offsets to it and failed. That producer may have lost
+// its input partitions to another producer. The other producer writes the same records, so a commit would duplicate them.
 func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *adminpb.AbortPlan) error {
 	refuse := func(reason string) error {
 		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q cannot be committed, because %s: its input would be processed twice, so abort it",
@@ -213,10 +214,12 @@ func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *a
 	}) {
 		return refuse("a group has refused its offsets")
 	}
-	// The offsets may have been refused although no event shows it: events can be lost, and a refusal by the broker causes none.
-	// But a producer adds the group's partition of __consumer_offsets to the transaction before it sends offsets. So look for
-	// such a partition that is in the transaction and has no offsets. That is normal in one case: with transaction version 1, a
-	// commit to a group of the broker also adds a shard of kcoord, which gets no offsets.
+	// The offsets may have been refused although no event shows it: events can be lost, and a refusal by the broker causes no
+	// event. But a refusal leaves another trace. A producer adds the group's partition of __consumer_offsets to the transaction
+	// before it sends offsets. So look for a partition of that topic that is in the transaction but has received no offsets.
+	//
+	// One such case is harmless. With transaction version 1, a commit to one of the broker's groups also adds a shard of kcoord
+	// to the transaction, and that shard gets no offsets.
 	groups, err := t.groupsByShard(ctx, x)
 	if err != nil {
 		return err

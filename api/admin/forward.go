@@ -38,7 +38,8 @@ const (
 	callerKey = "kcoord-caller"
 	// principalKey is the gRPC metadata key for the principal of the client whose call was forwarded.
 	principalKey = "kcoord-principal-bin"
-	// answeredKey is a trailer that distinguishes the leader's errors from those of the connection.
+	// answeredKey is the key of a gRPC trailer that the leader sets on forwarded calls. It lets a follower tell an error that the
+	// leader has returned from a failure of the connection.
 	answeredKey = "kcoord-answered"
 )
 
@@ -47,7 +48,8 @@ var (
 	errNoLeader   = status.Error(codes.Unavailable, "this node cannot reach a leader of its quorum: check that a majority of the voters is running (kcoord quorum describe)")
 	errLeaderLost = status.Error(codes.Unavailable, "the quorum's leader changed or failed during the call: check whether the call took effect before you try again")
 	errOldLeader  = status.Error(codes.Unimplemented, "the quorum's leader runs an older release of kcoord, which lacks this call: upgrade it, or choose another leader with kcoord quorum transfer")
-	// errShardFailed is the first error that calls get when a node stops leading, because its shards fail before its Route ends.
+	// errShardFailed is the first error that calls get when a node stops leading. The node's shards fail first, and Route.Term
+	// ends only afterwards.
 	errShardFailed = inspect.Status(coordinator.ErrNotCoordinator)
 )
 
@@ -72,7 +74,8 @@ func DialLeader(dial func(context.Context) (net.Conn, error)) (*grpc.ClientConn,
 // ServeFollowers serves the calls that other nodes forward. Only nodes may make a call on behalf of a client.
 func (s *Server) ServeFollowers(l net.Listener) error { return s.followers.Serve(l) }
 
-// trustFollower returns the client of a forwarded call. The follower has checked its rights.
+// trustFollower returns the identity of the client whose call a follower has forwarded. The follower has already checked the
+// client's rights.
 func trustFollower(ctx context.Context) (identity, context.Context, error) {
 	return identity{principal: header(ctx, principalKey), mayWrite: true, isForwarded: true}, context.Background(), nil
 }

@@ -23,7 +23,7 @@ import (
 // refuses a call, gRPC keeps the call's timer until a deadline that the client chooses.
 type guard struct {
 	*grpc.Server
-	inProcess    *inprocess.Conn // also gets the services; may be nil
+	inProcess    *inprocess.Conn // each service is registered here too; may be nil
 	authenticate func(context.Context) (id identity, valid context.Context, err error)
 	router       Router // nil if kcoord runs alone
 	log          zerolog.Logger

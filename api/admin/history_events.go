@@ -61,8 +61,9 @@ func listEvents(events []history.Event, limit int) *adminpb.ListGroupEventsRespo
 	return resp
 }
 
-// thinSamples drops samples from the events. The remaining samples are evenly spaced, and include the latest one. Events of other
-// kinds stay.
+// thinSamples drops some of the periodic offset samples from a list of events. The argument samples is their number in the list,
+// and keep is the number to keep. The remaining samples are evenly spaced, and include the latest one. Events of other kinds
+// stay.
 func thinSamples(events []history.Event, samples, keep int) (kept []history.Event) {
 	seen := 0
 	for _, e := range events {

@@ -108,13 +108,14 @@ func (r txnHistory) Fences(ctx context.Context, limit int, withoutRestarts bool,
 	return txnEvents(fences), nil
 }
 
-// findOther looks in the history for the second client of an event, such as the producer that was fenced. The event lacks that
-// client if it initialized the transactional id before kcoord restarted.
+// findOther looks in the history for the second client that an event involves, such as the producer that was fenced. The event
+// does not name this client if the client has sent no request since kcoord started.
 func (r txnHistory) findOther(ctx context.Context, ev *txn.Event) error {
 	if !ev.LacksOther() || r.IsOff() {
 		return nil
 	}
-	// Read several producer starts, because the latest ones may be this event itself, or later events of the same millisecond.
+	// Read several ProducerStarted events, because the latest one need not be the other client's. It may be ev itself, or a later
+	// event of the same millisecond.
 	q := history.Query{Kinds: []history.Kind{history.ProducerStarted}, Until: ev.At, Last: 16}
 	starts, err := r.Node.TxnHistory(ctx, ev.TransactionalID, q)
 	ev.FindOther(txn.MergeEvents(ev.TransactionalID, starts, nil))

@@ -26,7 +26,8 @@ const (
 		"Its offsets for kcoord's groups are lost, so its input may be processed again."
 )
 
-// ListInDoubt lists the transactions in doubt.
+// ListInDoubt lists the transactions in doubt: open transactions whose decision to commit or abort may have been lost in a
+// restore from a backup.
 func (t *transactions) ListInDoubt(ctx context.Context, _ *adminpb.ListInDoubtRequest) (*adminpb.ListInDoubtResponse, error) {
 	node := t.inspector.Node()
 	if node == nil {
@@ -36,8 +37,9 @@ func (t *transactions) ListInDoubt(ctx context.Context, _ *adminpb.ListInDoubtRe
 	return &adminpb.ListInDoubtResponse{Transactions: t.doubtPlans(ctx, node.Doubts().InDoubt(), false), Incomplete: errorText(incomplete)}, nil
 }
 
-// searchDoubts searches for more transactions in doubt. It uses at most half of the caller's time, so that the caller can still
-// report the stored ones if a broker is slow.
+// searchDoubts searches for more transactions in doubt: open transactions whose decision a restore may have lost. It uses at most
+// half of the time until the context's deadline. So even if a broker is slow, the caller has time to report the transactions that
+// were found earlier.
 func (t *transactions) searchDoubts(ctx context.Context, doubts coordinator.Doubts) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -51,7 +53,8 @@ func (t *transactions) searchDoubts(ctx context.Context, doubts coordinator.Doub
 	return err
 }
 
-// storedDoubts returns the transactions in doubt of a transactional id and a producer id. Both are optional.
+// storedDoubts returns the known transactions in doubt, which are open transactions whose decision a restore may have lost. It
+// filters them by transactional id unless id is empty, and by producer id unless producer is nil.
 func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.InDoubt {
 	node := t.inspector.Node()
 	if node == nil {
@@ -62,9 +65,9 @@ func (t *transactions) storedDoubts(id string, producer *int64) []coordinator.In
 	})
 }
 
-// selectDoubts returns the transaction in doubt that a transactional id or a producer id identifies. It fails if the arguments
-// could also mean another transaction. If nothing matches, it returns an empty result for a transactional id, and an error for a
-// producer id alone.
+// selectDoubts finds the transaction in doubt that a transactional id or a producer id identifies. A transaction is in doubt if a
+// restore may have lost its decision. selectDoubts fails if the arguments are ambiguous. If nothing matches, it returns an empty
+// result if id is set, and an error if only producer is set.
 func (t *transactions) selectDoubts(ctx context.Context, id string, producer *int64) ([]coordinator.InDoubt, error) {
 	if id != "" && len(t.storedDoubts(id, producer)) == 0 {
 		return nil, nil
@@ -92,7 +95,8 @@ func (t *transactions) selectDoubts(ctx context.Context, id string, producer *in
 			"transactional id %q has two open transactions: add --producer-id %d for the one in doubt, or --producer-id %d --producer-epoch %d for the ongoing one",
 			id, doubts[0].Producer.ID, x.Producer.ID, x.Producer.Epoch)
 	}
-	// The transactional id may have a new producer, and the caller may mean a transaction that this producer has just ended.
+	// Do not guess. The transactional id may have a new producer that has just ended a transaction, and the caller may mean that
+	// transaction rather than the one in doubt.
 	return nil, status.Errorf(codes.FailedPrecondition,
 		"transactional id %q may have a new producer: add --producer-id %d for its transaction in doubt", id, doubts[0].Producer.ID)
 }
@@ -140,8 +144,9 @@ func (t *transactions) endDoubt(ctx context.Context, plan *adminpb.AbortPlan, co
 	return nil
 }
 
-// waitsForOperator returns a text that asks for the operator's decision, if a transactional id has a transaction in doubt. The
-// id's own record may no longer show that transaction. For other ids, it returns "".
+// waitsForOperator returns a text that asks for the operator's decision if a transactional id has a transaction in doubt, and ""
+// otherwise. A transaction is in doubt if a restore may have lost its decision. The id's current state may no longer show that
+// transaction, so waitsForOperator uses storedDoubts.
 func (t *transactions) waitsForOperator(id string) string {
 	if len(t.storedDoubts(id, nil)) == 0 {
 		return ""

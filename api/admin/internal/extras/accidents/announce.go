@@ -28,7 +28,7 @@ func (t *Tracker) announce(g *group, p *past) {
 		if r.IsRewind {
 			g.rewindLogged = time.Now()
 		}
-		if m.HasUniqueTime { // name the event's time in the logged command, so that it stays correct after later changes
+		if m.HasUniqueTime { // name the event by its time, so that the suggested command still selects this event after later changes
 			r.Event = inspect.FormatEventTime(m.Reverses.At)
 		}
 		text, command := r.Explain(g.id)

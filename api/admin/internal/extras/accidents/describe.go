@@ -37,10 +37,10 @@ func readPast(ctx context.Context, n *coordinator.Node, id string, rules lag.Rul
 		p.offsets[entity.PartitionOf(c.Topic, c.Partition)] = c.After.Offset
 	}
 	p.events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
-		ranges, _ := logs.SharedRanges(ctx, topics) // an error is harmless: the ranges yield only suspicions, never facts
+		ranges, _ := logs.SharedRanges(ctx, topics) // ignore an error: Judge uses the ranges only to mark events as suspicious, never to establish an accident
 		return inspect.LogStarts(ranges, topics)
 	})
-	if !p.clearedAt().IsZero() { // a confirmed deletion makes the group's earlier mistakes irrelevant
+	if !p.clearedAt().IsZero() { // an operator has confirmed the deletion of the group's offsets, so its earlier mistakes no longer matter
 		return p, nil
 	}
 	p.mistakes = restore.Mistakes(p.events, time.Now().Add(-diagnosis.ResetWindow), p.offsets)
@@ -107,7 +107,7 @@ func (p *past) accident(id string) *lag.Accident {
 	return a
 }
 
-// changeAt returns the change of the group's offsets that happened at the given time, or nil.
+// changeAt returns the change that was made to the group's offsets at the given time, or nil.
 func (p *past) changeAt(id string, at time.Time) *restore.GroupChange {
 	for _, c := range p.changes(id) {
 		if c.At.Equal(at) {
@@ -121,7 +121,8 @@ func (p *past) changes(id string) []restore.GroupChange {
 	return restore.ChangesOf(id, p.events, func(restore.Partition) bool { return true })
 }
 
-// clearedAt returns the time at which a confirmed deletion left the group without offsets, or zero.
+// clearedAt returns the time of the deletion that left the group without offsets, if an operator has confirmed that deletion.
+// Otherwise it returns zero.
 func (p *past) clearedAt() time.Time {
 	if len(p.offsets) > 0 {
 		return time.Time{}
@@ -137,8 +138,8 @@ func (p *past) clearedAt() time.Time {
 	return time.Time{}
 }
 
-// end returns the event that deleted or expired the group. It returns nil if that is not the group's latest event, or if the
-// group has offsets.
+// end returns the group's latest event if that event is the group's deletion or expiry, and the group has no offsets now.
+// Otherwise it returns nil.
 func (p *past) end() *history.Event {
 	if len(p.offsets) > 0 || len(p.events) == 0 {
 		return nil
@@ -155,7 +156,7 @@ func (p *past) describe(i int) diagnosis.Reset {
 	m := &p.mistakes[i]
 	cause, end := &m.Reverses, p.end()
 	isGone := i == 0 && end != nil
-	if isGone && len(end.Changes) > 0 { // the cause is the deletion, even if the mistake began with an earlier skip
+	if isGone && len(end.Changes) > 0 { // report the deletion or expiry of the group as the cause, even if the mistake began earlier, with skipped records
 		cause = end
 	}
 	r := diagnosis.Reset{
@@ -211,7 +212,7 @@ func addSizes(r *diagnosis.Reset, changes []history.Change, passed []history.Log
 			r.Rewritten++
 		case to < from:
 			r.Back += from - to
-		case !r.IsRewind: // in a rewind, a forward move is the consumer's ordinary progress in another partition
+		case !r.IsRewind: // if a consumer has rewound one partition, its forward moves in the others are ordinary progress
 			r.Forward += to - from
 		}
 	}

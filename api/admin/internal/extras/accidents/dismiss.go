@@ -21,8 +21,9 @@ type Accident struct {
 	Events []history.EventID
 }
 
-// List returns the accidents of some groups, including those that a later accident hides in the findings. If at is not zero, List
-// returns only the accident at that time, and those that the same command has caused in other groups.
+// List returns the accidents of some groups. It also returns those that the findings do not show because the group has had a
+// later accident. If the argument at is not zero, List returns only the accident at that time, and the accidents that the same
+// command has caused in other groups.
 func (t *Tracker) List(ctx context.Context, n *coordinator.Node, ids []string, at time.Time) ([]Accident, error) {
 	accidents, changes := make([][]Accident, len(ids)), make([][]restore.GroupChange, len(ids))
 	logs := newLogCache(t.brokers, nil)

@@ -62,8 +62,8 @@ func (t *Tracker) compareCommits(ctx context.Context, m *term) {
 	m.commits = kept
 }
 
-// compareSome does the work of compareCommits for one chunk of commits. It returns those that must be checked again in the next
-// round.
+// compareSome does the work of compareCommits for one chunk of commits. It returns the commits that compareCommits must check
+// again later.
 func (t *Tracker) compareSome(ctx context.Context, m *term, commits []history.Written, cache *inspect.RangeCache) (left []history.Written) {
 	events, topics := make([]history.Event, len(commits)), map[string]bool{}
 	for i, w := range commits {
@@ -119,8 +119,9 @@ func (t *Tracker) passedStarts(e *history.Event, logs lag.Ranges) (passed []hist
 			s.Offset, s.WasSeenBefore = seen.offset, true
 		case !passes(log.Start):
 			continue
-		// These cases do not prove that records were skipped. An application may delete records itself after it has committed
-		// their offsets. And one event from a poll of the broker can cover many rounds of committing and deleting.
+		// The following two cases do not prove that records were skipped. If the log starts exactly at the new offset, the
+		// application may have deleted the records itself after it committed. If the event comes from a poll of the broker, it
+		// can cover many rounds of committing and deleting.
 		case log.Start == c.After.Offset, e.Source == history.BrokerPoll && c.Committer <= history.SameCommitter:
 			continue
 		}

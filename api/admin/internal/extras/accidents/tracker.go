@@ -32,8 +32,8 @@ import (
 )
 
 const (
-	// interval is the pause between two rounds. While at least maxReads groups are queued, Run instead pauses for as long as the
-	// last round took, unless a read has failed.
+	// interval is the pause between two of Run's searches for accidents. The pause differs while at least maxReads groups are
+	// queued and no read has failed: Run then pauses for as long as the last search took.
 	interval = 2 * time.Second
 	// maxReads is the number of groups whose history one round reads.
 	maxReads = 200
@@ -42,7 +42,7 @@ const (
 	maxRefreshes = 50
 	// readers is the number of concurrent reads of the history. Each read waits for the sync of its shard.
 	readers = 8
-	// roundTimeout limits a round in the background.
+	// roundTimeout limits each of Run's periodic searches for accidents.
 	roundTimeout = 10 * time.Second
 )
 
@@ -76,7 +76,7 @@ type term struct {
 
 	// Tracker.mu guards these fields. Writers also hold roundLock.
 	results  map[string]*lag.Accident // by group id; a stored Accident is never modified
-	isListed bool                     // listStored has added the groups with events from before this node opened
+	isListed bool                     // listStored has enqueued the groups whose events an earlier process or leader wrote
 }
 
 // group is a group whose history may have a recent accident.
@@ -84,10 +84,10 @@ type group struct {
 	id       string
 	isQueued bool
 	readAt   time.Time
-	// newSince is the time of the first event that this node has written since readAt, or zero.
+	// newSince is the time of the group's first new event, or zero. An event is new if this node has written it after readAt.
 	newSince time.Time
-	// announced is the time of the group's latest mistake that Tracker.Counter has counted. rewindLogged is when a rewind was
-	// last logged.
+	// announced is the time of the group's latest mistake that was counted in Tracker.Counter. rewindLogged is the time of the
+	// latest log line about a rewind of the group.
 	announced, rewindLogged time.Time
 }
 
@@ -116,7 +116,7 @@ func (t *Tracker) Run(ctx context.Context) {
 		began := time.Now()
 		_ = t.round(ctx, n, func(m *term) error { // after an error, the next round tries again
 			if t.readQueued(ctx, m, nil) && len(m.queue) >= maxReads {
-				pause = time.Since(began) // work at most half the time, to leave time for clients after an accident of many groups
+				pause = time.Since(began) // pause as long as the round took, so that clients are still served after an accident that affects many groups
 			} else {
 				t.prune(m)
 			}
@@ -201,7 +201,8 @@ func (t *Tracker) takeNews(m *term) {
 	}
 }
 
-// listStored enqueues the groups whose events were written before this node opened, by an earlier process or leader.
+// listStored enqueues the groups whose history may have a recent accident from before this node started. An earlier process or
+// leader has written those events.
 func (t *Tracker) listStored(ctx context.Context, m *term) error {
 	if m.isListed {
 		return nil

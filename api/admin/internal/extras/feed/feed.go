@@ -41,7 +41,7 @@ func (q Query) continues(earlier Query) bool {
 	if q.pattern() != earlier.pattern() || !q.Until.Equal(earlier.Until) || q.Limit != earlier.Limit || q.Follows != earlier.Follows {
 		return false
 	}
-	const overtaking = 10 * time.Second // how far Since may go back, because concurrent calls arrive in any order
+	const overtaking = 10 * time.Second // how much earlier q.Since may be than earlier.Since, because concurrent calls arrive in any order
 	advance := q.Since.Sub(earlier.Since)
 	isNextUpdate := q.Follows && -overtaking < advance && advance < maxIdle
 	return advance == 0 || isNextUpdate

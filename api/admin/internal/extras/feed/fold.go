@@ -28,7 +28,7 @@ type signature struct {
 	standing              history.Standing
 	detail                string
 	principal, user, host string
-	command               int64 // the id of a command for many groups; 0 for other commands, so that a script's loop over single groups is merged too
+	command               int64 // the id of the command if it changed many groups, else 0, so that the events of a script that runs one command per group are merged too
 }
 
 func (s signature) maxPause() time.Duration {
@@ -39,7 +39,7 @@ func (s signature) maxPause() time.Duration {
 }
 
 func signatureOf(e *history.Event) unique.Handle[signature] {
-	if e.Rebalance != nil && e.Rebalance.Cause == history.RemovedByDowngrade { // own signature, so that the rebalance in which the members return does not hide this one
+	if e.Rebalance != nil && e.Rebalance.Cause == history.RemovedByDowngrade { // keep this event apart from other rebalances; otherwise the members' return would be merged with it and hide it
 		return unique.Make(signature{kind: e.Kind, detail: e.Rebalance.Cause})
 	}
 	if e.Kind == history.Rebalanced {
@@ -127,7 +127,7 @@ func (s series) entry() Entry {
 	common := s.latest().signature.Value()
 	e.Latest.Standing = common.standing
 	e.canUndo, e.isOneCommand = len(e.Groups) > 1 && s.canUndo(&e.Latest), common.command != 0
-	if len(e.Groups) > 1 { // one group's client must not seem to be the author of all events
+	if len(e.Groups) > 1 { // keep only what the events have in common, so that one group's client does not seem to have caused them all
 		e.Latest.By = history.Actor{Principal: common.principal, User: common.user, Host: common.host}
 		e.Latest.Presumed = history.Actor{}
 	}
@@ -148,8 +148,8 @@ func fold(runs []*run, limit int) (entries []Entry, total int) {
 			all = slices.AppendSeq(all, slices.Chunk(s, 1))
 		}
 	}
-	// Runs are merged only within one class. So a group that keeps repeating an event does not share an entry with the groups
-	// that had this event only a few times.
+	// A run holds the similar events of one group. Runs are merged only if they have the same class. So a group that keeps
+	// repeating an event does not share a feed entry with the groups that had this event only a few times.
 	type class struct {
 		signature  unique.Handle[signature]
 		isRepeated bool
@@ -173,8 +173,8 @@ func fold(runs []*run, limit int) (entries []Entry, total int) {
 	return entries, len(all)
 }
 
-// latestOfEachKind keeps at most limit series. It takes the latest series of each kind of event, then the second latest of each
-// kind, and so on. The result is sorted by time.
+// latestOfEachKind selects at most limit of the feed's entries, each of which is a series of similar events. It takes the latest
+// series of each kind of event, then the second latest of each kind, and so on. The result is sorted by time.
 func latestOfEachKind(all []series, limit int) (kept []series) {
 	kindOf := func(s series) history.Kind { return s.latest().signature.Value().kind }
 	byTime := func(a, b series) int {

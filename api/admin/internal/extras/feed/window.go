@@ -22,10 +22,10 @@ const (
 	readTime  = 2 * time.Second
 	batchSize = 64
 	readers   = 8
-	// A cached verdict on an event can become outdated through ordinary commits or retention, and neither writes an event that
-	// would show this. So a call with Query.Follows reads some groups again, unless many are queued already. It picks up to
-	// maxRechecks groups that have a commit event or a warning, and up to maxRechecks others that were last read more than
-	// recheckAge ago.
+	// The cached classification of an event can become outdated through ordinary commits or retention. Neither adds an event to
+	// the history, so the cache cannot notice them. A call with Query.Follows therefore reads some groups again, unless many are
+	// queued already. It picks up to maxRechecks groups that have a commit event or a warning, and up to maxRechecks others that
+	// were last read more than recheckAge ago.
 	maxRechecks = 32
 	recheckAge  = time.Minute
 	// A caller that sets Query.Follows gets a cached list. The list is reused for restFactor times as long as it took to compute,
@@ -64,7 +64,7 @@ type group struct {
 type reading struct {
 	at        time.Time
 	runs      []*run
-	hasCommit bool   // one of the events is a commit, whose judgement can change
+	hasCommit bool   // one of the events is a commit; a later read may classify it differently
 	warning   string // why the field runs may lack events
 }
 

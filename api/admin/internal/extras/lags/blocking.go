@@ -26,8 +26,8 @@ type Blocking struct {
 	since time.Time // the transaction began at this time or earlier
 }
 
-// longOpen is how long a transaction must be open before it is also reported for groups that have not reached it yet. Most
-// transactions are much shorter.
+// longOpen is the age at which an open transaction is reported even for groups that have not yet read up to its first record.
+// Most transactions end much sooner.
 const longOpen = 10 * time.Second
 
 // hasReached reports whether a consumer at offset has reached the last stable offset, where the open transaction begins. One

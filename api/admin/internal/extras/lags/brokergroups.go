@@ -23,7 +23,7 @@ type brokerGroups struct {
 	mu         sync.Mutex
 	latest     *BrokerList   // the list is replaced, but never modified
 	took       time.Duration // how long it took to get the latest list
-	listedAt   time.Time     // when that list was complete
+	listedAt   time.Time     // when the latest list was complete
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
 }

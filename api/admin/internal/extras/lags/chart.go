@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// A chart has between minSteps and maxSteps steps. Groups with many partitions get fewer steps, so that one chart asks the
-	// brokers for about maxEnds end offsets.
+	// A chart divides its time range into minSteps to maxSteps intervals. A group with many partitions gets fewer intervals, so
+	// that one chart asks the brokers for about maxEnds end offsets.
 	minSteps, maxSteps, maxEnds = 12, 100, 6000
 	// These timeouts limit the waits for the brokers. An unfinished search continues in the background.
 	chartGroupTimeout  = 2 * time.Second
@@ -56,7 +56,7 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 	p := plot{since: since, until: until, isWatching: node.Watcher() != nil, spacing: func(at int64) int64 {
 		return node.SampleSpacing(time.Duration(now-at) * time.Millisecond).Milliseconds()
 	}}
-	offsets, currentErr := s.currentPartitions(ctx, id) // the past lag can be computed even if the group's broker is down
+	offsets, currentErr := s.currentPartitions(ctx, id) // an error need not be fatal: the history can still yield the past lag while the group's broker is down
 	readUntil := min(until+4*p.spacing(until), now)
 	events, err := eventsOfRange(ctx, node, id, since, readUntil)
 	switch {
@@ -64,7 +64,7 @@ func (s *Service) Chart(ctx context.Context, id string, since, until int64) (*Ch
 		return nil, err
 	case currentErr != nil && len(events) == 0:
 		return nil, currentErr
-	case currentErr != nil: // the history lacks the commits since the watcher was last up to date
+	case currentErr != nil: // the history may lack the latest commits, so end the chart when the history was last up to date
 		if w := node.Watcher(); w != nil && !w.Status().CurrentAt.IsZero() {
 			p.until = min(until, max(events[len(events)-1].At.UnixMilli(), w.Status().CurrentAt.UnixMilli()))
 		}
@@ -99,7 +99,7 @@ func (s *Service) currentPartitions(ctx context.Context, id string) ([]Partition
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case g.IsShareGroup(): // it has no history
+	case g.IsShareGroup(): // kcoord keeps no history of share groups
 		return nil, nil
 	}
 	return PartitionsOf(g), g.BrokerFailure()
@@ -129,7 +129,8 @@ func clearUnsubscribed(points []point, current []Partition) {
 	}
 }
 
-// eventsOfRange returns a group's events in a time range. They start with the last sample of its offsets before that range.
+// eventsOfRange returns a group's events in a time range. The result begins earlier, at the last periodic sample of the group's
+// offsets before the range, if there is one.
 func eventsOfRange(ctx context.Context, node *coordinator.Node, id string, since, until int64) ([]history.Event, error) {
 	last, err := node.GroupHistory(ctx, id, history.Query{Until: time.UnixMilli(since), Kinds: []history.Kind{history.Progress}, Last: 1})
 	if err != nil {
@@ -143,7 +144,7 @@ func eventsOfRange(ctx context.Context, node *coordinator.Node, id string, since
 	return events, inspect.Status(err)
 }
 
-// sampleOf returns the current offsets in the form of a sample from the history.
+// sampleOf returns a group's current offsets as a history.Progress event, like the periodic offset samples in the history.
 func sampleOf(offsets []Partition, now int64) history.Event {
 	current := history.Event{At: time.UnixMilli(now), Kind: history.Progress}
 	for _, o := range offsets {

@@ -192,8 +192,8 @@ func (p point) lacks(partition timeline.Partition) bool {
 	return !has
 }
 
-// askForAges adds to each partition's query the committed offsets that had lag. The brokers must have answered the queries of
-// askForEnds first.
+// askForAges adds to each partition's query the points of the chart at which the group had lag, so that the brokers report the
+// age of the unread records. The brokers must have answered the queries of askForEnds first.
 func (c *chart) askForAges() {
 	for _, q := range c.partitions {
 		for i, p := range c.points {
@@ -227,7 +227,7 @@ func (c *chart) endAt(q *chartPartition, point int, offset int64) (end int64, un
 	}
 	end, isFound := q.line.EndAt(at)
 	isDeleted := end <= q.Log.Start && offset < end
-	agreesWithSamples := s.low <= end && end <= s.high // the search by time can mislead: producers choose any timestamps
+	agreesWithSamples := s.low <= end && end <= s.high // a search by time can return a wrong end offset, because producers may set any timestamp
 	isUsable := isFound && !isDeleted && agreesWithSamples
 	switch {
 	case s.isKnown && !isUsable:

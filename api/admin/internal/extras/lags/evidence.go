@@ -25,8 +25,8 @@ type suspects struct {
 	silent []silentGroup
 
 	hasMembersAtBroker bool              // a group of the broker has members, so it may be rebalancing
-	hasIdleAtBroker    bool              // a late group of the broker has no members, so its offsets may expire
-	mirrorProblems     map[string]string // the results of lastingProblem, by group
+	hasIdleAtBroker    bool              // one of the broker's groups is behind and has no members, so its offsets may expire
+	mirrorProblems     map[string]string // by group, why its offsets cannot be copied to the broker; see lastingProblem
 }
 
 func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
@@ -59,14 +59,15 @@ func (s nodeSource) findSuspects(snapshot *lag.Snapshot) *suspects {
 		} else if g.At().Sub(g.Rebalanced()) < diagnosis.Late {
 			found.late = append(found.late, g.ID) // no members now, but a recent rebalance: its consumer may be in a crash loop
 		} else if !g.IsAtBroker && g.Rebalanced().IsZero() && (&diagnosis.Retention{Since: g.RetainedSince(), Time: retention}).EndsSoon(g.At()) {
-			found.late = append(found.late, g.ID) // its offsets seem to expire soon, but the history may show members long after its last commit
+			found.late = append(found.late, g.ID) // the offsets seem about to expire, but retention starts later if the history shows members after the last commit
 		}
 	}
 	return found
 }
 
 // lastingProblem returns the problem with copying a group's offsets to the broker. It returns "" if the problem is so recent that
-// a broker's restart may explain it. If a client bypasses kcoord, that problem is returned at once.
+// a broker's restart may explain it. The exception is a client that bypasses kcoord and uses the group at the broker:
+// lastingProblem reports that at once.
 func lastingProblem(s coordinator.MirrorStatus) string {
 	const brokerRestart = 2 * time.Minute
 	if s.Bypass == "" && s.Age < brokerRestart {
@@ -137,7 +138,8 @@ func (s nodeSource) findRefusals() map[string]membercheck.Refusals {
 	return found
 }
 
-// findAbsent returns the groups that have an accident or refused commits, but do not exist.
+// findAbsent returns the groups that do not exist but still need a finding, because they were deleted or have expired by
+// accident, or because kcoord has refused their commits.
 func (s nodeSource) findAbsent(snapshot *lag.Snapshot, e *lag.Evidence) map[string]bool {
 	absent := map[string]bool{}
 	add := func(id string) {

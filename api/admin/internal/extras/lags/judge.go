@@ -49,9 +49,9 @@ func (s *Service) StartJudge(ctx context.Context) func() Judge {
 	}
 }
 
-// Verdict returns the lag of a group and the facts for its findings. Only the shared snapshot has the facts for all findings. But
-// Verdict ignores that snapshot while the group moves between kcoord and the broker, because the snapshot may lack some of its
-// offsets.
+// Verdict returns the lag of a group and the facts for its findings. It prefers j.Snapshot, which alone has the facts for all
+// findings. It does not take the lag from j.Snapshot while the group moves between kcoord and the broker, because the snapshot
+// may then lack some of the group's offsets.
 func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 	if j.Snapshot != nil && l.MovingTo == "" {
 		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
@@ -87,8 +87,8 @@ func (j Judge) VerdictOf(l *inspect.Listed, d *Details) Verdict {
 	return v
 }
 
-// RefusalsOf returns the verdict for a group that does not exist. It considers only refused commits, because the other findings
-// about such a group belong to the history.
+// RefusalsOf returns the verdict for a group that does not exist. The verdict covers only the group's refused commits. Other
+// problems, such as an accidental deletion, are shown in the group's history.
 func (j Judge) RefusalsOf(id string) Verdict {
 	v := Verdict{facts: diagnosis.Facts{Group: id}, at: time.Now()}
 	if j.Snapshot != nil {
@@ -114,7 +114,7 @@ func (j Judge) whyMissing(l *inspect.Listed) string {
 		return j.Snapshot.BrokerUnknown.Error()
 	case !l.IsAtBroker && j.Snapshot.GroupsUnknown != nil:
 		return j.Snapshot.GroupsUnknown.Error()
-	case l.IsAtBroker && !j.Node.Watcher().IsCurrent(l.ID): // the broker lists a group for a while after its last offset has gone
+	case l.IsAtBroker && !j.Node.Watcher().IsCurrent(l.ID): // the group may have lost its last offset: the broker still lists such a group for a while
 		if l.Members == 0 && j.Snapshot.WasCleared(l.ID) {
 			return ""
 		}

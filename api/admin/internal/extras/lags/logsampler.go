@@ -99,8 +99,8 @@ func (s *logSampler) round(ctx context.Context, began time.Time) (partitions int
 	return partitions
 }
 
-// dueSamples updates the latest samples, and returns those that must be stored. Of the idle topics, it returns only the first
-// maxIdleTopics in names.
+// dueSamples takes a new sample of the offset ranges of each topic in names, and returns the samples that must be stored. A topic
+// is idle if its ranges have not changed. Only the first maxIdleTopics idle topics get a sample in the result.
 func (s *logSampler) dueSamples(names []string, at int64, logs lag.Ranges) map[string][]history.LogSample {
 	due, idle := map[string][]history.LogSample{}, 0
 	for _, name := range names {

@@ -15,7 +15,7 @@ type LogTimes struct {
 	Metadata func(context.Context, *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error)
 }
 
-// Search sends ListOffsets, which needs the right Describe on the topics.
+// Search sends ListOffsets requests, so it needs DESCRIBE permission on the topics.
 func (b LogTimes) Search(ctx context.Context, times map[timeline.Partition]int64) map[timeline.Partition]timeline.Record {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for topic, numbers := range byTopic(times) {

@@ -150,7 +150,7 @@ func (l *Logs) measureWith(ctx context.Context, topics map[string]bool, groups [
 	logs, err := l.Ranges(ctx, slices.Sorted(maps.Keys(topics)))
 	now := time.Now().UnixMilli()
 	lines := l.linesOf(ctx, logs, groups, now)
-	earlier := map[entity.TopicPartition]*timeline.Line{} // from AllAges, which may have read the records before the broker deleted them
+	earlier := map[entity.TopicPartition]*timeline.Line{} // what l.AllAges knows about each log; it may have read records that the broker has since deleted
 	for p := range eachPartition(groups) {
 		log, isKnown := logs[p.Topic][p.Number]
 		if !isKnown || p.hasFailed() {

@@ -32,7 +32,7 @@ const (
 func (s nodeSource) readPasts(ctx context.Context, snapshot *lag.Snapshot, late []string, previous map[string]*lag.Past) (map[string]*lag.Past, error) {
 	type candidate struct {
 		id        string
-		readAt    int64 // the sort key: the time of the last read; for an unread group, -1 if isUnusual is set and 0 if not
+		readAt    int64 // the sort key: when the group's history was last read. If it never was, -1 for a group with isUnusual, else 0
 		isUnusual bool  // the group has had many recent rebalances
 		past      *lag.Past
 	}
@@ -147,7 +147,7 @@ func recentRebalances(events []history.Event, hasTopics bool, now time.Time) (re
 			continue
 		}
 		by := e.By
-		if e.Source != history.Coordinated { // for the broker's groups, the presumed cause is the member that joined or left
+		if e.Source != history.Coordinated { // kcoord cannot see who caused a rebalance at the broker, so blame the member that joined or left
 			by = e.Presumed
 		}
 		recent = append(recent, diagnosis.Rebalance{
@@ -171,8 +171,9 @@ func membersSince(rebalances []history.Event, now time.Time) (since time.Time) {
 	return since
 }
 
-// findStanding looks for a lagging partition whose committed offset has not moved for the duration diagnosis.Late. It returns
-// that partition and its progress. It checks the slowest partition first, and also returns that one if all offsets are moving.
+// findStanding looks for a lagging partition whose committed offset has not moved for at least diagnosis.Late. It returns that
+// partition and its progress. It checks the argument slowest first, and then the partitions in late. If all offsets are moving,
+// it returns slowest.
 func findStanding(samples []history.Event, slowest diagnosis.Partition, late iter.Seq[diagnosis.Partition], now time.Time) (diagnosis.Partition, diagnosis.Progress) {
 	isOld := func(t time.Time) bool { return !t.IsZero() && now.Sub(t) >= diagnosis.Late }
 	progress := progressOf(samples, &slowest, now)
@@ -187,14 +188,15 @@ func findStanding(samples []history.Event, slowest diagnosis.Partition, late ite
 	return slowest, progress
 }
 
-// progressOf compares a group's current offset in a partition with the earlier offsets in the group's samples.
+// progressOf finds how a group's offset in a partition has moved. It compares the current offset with the history's periodic
+// samples of the group's offsets.
 func progressOf(samples []history.Event, p *diagnosis.Partition, now time.Time) (progress diagnosis.Progress) {
 	// The commit rate is measured over a time span that is long enough for several commits, and short enough to be recent.
 	const minSpan, maxSpan = 30 * time.Second, 15 * time.Minute
 	isStill := true
 	for _, e := range slices.Backward(samples) {
 		i := slices.IndexFunc(e.Changes, func(c history.Change) bool { return c.Partition == p.Number && c.Topic == p.Topic })
-		if i < 0 || e.Changes[i].After.Offset > p.Offset { // a sample is ahead of p.Offset after a reset, or if it is newer than p
+		if i < 0 || e.Changes[i].After.Offset > p.Offset { // the sampled offset can be above p.Offset if the group was reset since, or if the sample was taken after p was read
 			break
 		}
 		offset := e.Changes[i].After.Offset

@@ -20,15 +20,16 @@ import (
 
 // A consumer asks for stable offsets when it gets its partitions. It reads nothing while a transaction has a pending offset for one of them.
 
-// maxPolledPending limits for how many groups kcoord asks the broker about pending offsets each time it computes the lag. It must
-// ask if the watcher polls a group instead of reading the log, because polls do not show transactions.
+// maxPolledPending limits the number of groups whose pending offsets kcoord requests from the broker in one computation of the
+// lag. These requests are needed for the groups that kcoord watches by polling. Unlike the records in __consumer_offsets, a poll
+// does not show transactions.
 const maxPolledPending = 50
 
 // silentGroup is a group that has members, but commits nothing in at least one partition. A pending offset may be the cause.
 type silentGroup struct {
 	id         string
 	isAtBroker bool
-	standing   entity.TopicPartition // the late partition whose offset does not move; zero if instead a partition has no offset at all
+	standing   entity.TopicPartition // a lagging partition whose committed offset does not move; zero if the problem is a partition without any offset
 	pending    []entity.Pending      // the offsets that open transactions have committed for the group
 }
 
@@ -80,8 +81,8 @@ func (s nodeSource) pendingBlockers(ctx context.Context, groups []silentGroup) m
 }
 
 // blocks reports whether a transaction with a pending offset explains why a group commits nothing. The transaction must either
-// have a pending offset for the stalled partition, or have been open for diagnosis.Late. This rules out the short transactions in
-// which other members commit their offsets.
+// have a pending offset for the stalled partition, or have been open for at least diagnosis.Late. Without these conditions, the
+// short transactions in which healthy members commit their offsets would be blamed too.
 func blocks(b *diagnosis.Blocker, hasStandingPartition bool) bool {
 	isLong := !b.Started.IsZero() && time.Since(b.Started) >= diagnosis.Late
 	return hasStandingPartition || isLong
@@ -125,8 +126,9 @@ func (f blockerFinder) pollPending(ctx context.Context, b cluster.Brokers, group
 	}
 }
 
-// producersOfOffsets returns, for each partition of __consumer_offsets, the producer of its only long transaction, or -1. It
-// returns nil after a failure.
+// producersOfOffsets returns one producer id for each partition of __consumer_offsets. If exactly one long-running transaction
+// includes the partition, the id is that transaction's producer. Otherwise it is -1. producersOfOffsets returns nil after a
+// failure.
 func (f blockerFinder) producersOfOffsets(ctx context.Context, b cluster.Brokers) (producers []int64) {
 	topic, _, err := cluster.New(b).Topic(ctx, txn.OffsetsTopic)
 	if err != nil {
@@ -146,9 +148,9 @@ func (f blockerFinder) producersOfOffsets(ctx context.Context, b cluster.Brokers
 	return producers
 }
 
-// soleProducer returns the producer id of the long-running transaction that includes a partition of __consumer_offsets. It
-// returns -1 unless there is exactly one. It goes by the partition, because the broker does not report the groups of a
-// transaction.
+// soleProducer returns the producer id of the long-running transaction that includes the given partition of __consumer_offsets.
+// It returns -1 unless there is exactly one such transaction. The partition stands in for the group, because the broker does not
+// report the groups of a transaction.
 func soleProducer(open kadm.DescribedTransactions, partition int32) int64 {
 	var found []int64
 	for _, t := range open {

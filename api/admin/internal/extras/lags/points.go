@@ -36,7 +36,7 @@ type plot struct {
 	since, until int64                // the time that the chart covers
 	step         int64                // points between events lie at multiples of step, so that later calls ask the brokers about the same times
 	spacing      func(at int64) int64 // the usual distance between the samples of a busy group
-	isWatching   bool                 // kcoord watches the broker's groups, so a group's history continues after a give-back
+	isWatching   bool                 // kcoord watches the broker's groups, so a group's history continues after the group returns to the broker
 
 	points  []point
 	current point // the state after the latest event
@@ -76,7 +76,7 @@ func (p *plot) choose(events []history.Event) []point {
 		if e.Origin() == history.MovedToBroker && p.isWatching {
 			after = before
 		}
-		if e.Kind == history.Taken && len(p.current.offsets) > 0 && p.isWatching { // the broker had the same offsets
+		if e.Kind == history.Taken && len(p.current.offsets) > 0 && p.isWatching { // the move from the broker to kcoord has not changed the offsets, so draw no jump
 			before = after
 		}
 		if spacing := max(p.spacing(p.current.at), nearbyGap(sampled, at)); maps.EqualFunc(before, p.current.offsets, isSameOffset) {
@@ -101,13 +101,15 @@ func (p *plot) choose(events []history.Event) []point {
 	return p.points
 }
 
-// isAboutConsumers reports whether an event shows the activity of consumers. All other events are samples or jumps.
+// isAboutConsumers reports whether an event shows the activity of consumers. The chart's other events are periodic samples of the
+// offsets, or sudden changes such as resets.
 func isAboutConsumers(e history.Event) bool {
 	return e.Kind == history.Rebalanced || e.Kind == history.Committed
 }
 
-// addFirstStep draws a commit as a sudden step, with one point just before the commit and one at its time. It does so only if no
-// offset has moved between the previous event and the commit. Such a commit may in fact be a tool's reset.
+// addFirstStep draws a commit as a sudden change of the offsets, because the commit may in fact be a tool's reset. It adds one
+// point just before the commit and one at its time. It adds nothing if an offset has moved between the previous event and the
+// commit.
 func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 	before, after := apply(nil, e)
 	if len(before) == 0 || !maps.EqualFunc(before, p.current.offsets, isSameOffset) {
@@ -122,7 +124,7 @@ func (p *plot) addFirstStep(e history.Event) (isAdded bool) {
 }
 
 // followConsumers keeps the chart's offsets constant after a reset, until the first consumer joins or commits. Otherwise the
-// chart would show a lag that falls from the reset to the next sample.
+// chart would show the lag falling from the moment of the reset, before any consumer has run.
 func (p *plot) followConsumers(e history.Event, needsPoint bool) {
 	endsWithoutMembers := e.Rebalance != nil && e.Rebalance.MemberCount == 0
 	if !p.isIdle || endsWithoutMembers {
@@ -136,8 +138,9 @@ func (p *plot) followConsumers(e history.Event, needsPoint bool) {
 	p.current.at, p.isIdle = max(at-1, p.current.at), false
 }
 
-// nearbyGap returns the interval between the last two samples before a time, or else between the next two. The interval is longer
-// than usual if the history was trimmed to its size limit, or if the read has skipped samples.
+// nearbyGap returns the interval between the last two offset samples before a time, or else between the next two. The argument
+// sampled has the times of the samples. The interval is longer than usual if the history was trimmed to its size limit, or if the
+// query of the history has skipped samples.
 func nearbyGap(sampled []int64, at int64) int64 {
 	switch n, _ := slices.BinarySearch(sampled, at); {
 	case n >= 2:

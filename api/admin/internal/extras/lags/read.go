@@ -26,9 +26,9 @@ type (
 	chunks = map[timeline.Partition]timeline.Chunk
 )
 
-// Read sends Fetch, which needs the right Read on the topics. It keeps only the offsets and timestamps of records.
+// Read sends Fetch requests, so it needs READ permission on the topics. It keeps only the offsets and timestamps of the records.
 func (b LogTimes) Read(ctx context.Context, wanted map[timeline.Partition]timeline.Span) (found map[timeline.Partition]timeline.Chunk) {
-	_ = panics.Catch(func() { found = b.read(ctx, wanted) }) // missing partitions count as failed
+	_ = panics.Catch(func() { found = b.read(ctx, wanted) }) // after a panic, found is empty, which tells the caller that all reads failed
 	return found
 }
 
@@ -67,7 +67,7 @@ func (b LogTimes) read(ctx context.Context, wanted spans) chunks {
 				}
 			}
 		}
-		wg.Go(func() { _ = panics.Catch(fetch) }) // missing partitions count as failed
+		wg.Go(func() { _ = panics.Catch(fetch) }) // after a panic, some partitions are missing from found, which tells the caller that their read failed
 	}
 	wg.Wait()
 	return found

@@ -80,7 +80,7 @@ func (l *Logs) ConfirmLosses(ctx context.Context, from OffsetReader, g *inspect.
 			p.lost = 0
 		case o.Offset != p.Offset:
 			log := *p.Log
-			log.End = max(log.End, o.Offset) // the end offset was read before this offset, so it may be lower
+			log.End = max(log.End, o.Offset) // log.End was read before o.Offset, so the group may have committed beyond it since
 			p.Offset, p.LeaderEpoch, p.Metadata = o.Offset, o.LeaderEpoch, o.Metadata
 			p.measure(log, l.SomeAges.Known(p.TopicPartition, log), time.Now().UnixMilli())
 		}

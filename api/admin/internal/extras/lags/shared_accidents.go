@@ -18,11 +18,12 @@ type SharedAccident struct {
 	Groups        []string // sorted
 	Since         time.Time
 	Text, Command string
-	// DismissCommand ends the findings without an undo.
+	// DismissCommand is the command that makes kcoord stop reporting these accidents, without undoing them.
 	DismissCommand string
 }
 
-// joinAccidents fills SharedAccidents. It joins the accidents that one undo of many groups would reverse together.
+// joinAccidents fills SharedAccidents. It combines the accidents of several groups if a single undo command would reverse them
+// all.
 func (v *Survey) joinAccidents() {
 	accidents := v.Snapshot.Accidents()
 	var changes []restore.GroupChange
@@ -60,7 +61,7 @@ func explainBatch(b *restore.Batch, accidents map[string]*lag.Accident) SharedAc
 			verb = "reset"
 		}
 	}
-	if canUndo { // with the event's time, the command stays correct after later changes
+	if canUndo { // name the event by its time, so that the command still selects this event after later changes
 		shared.Command = "kcoord offsets undo --all-groups --event " + inspect.FormatEventTime(b.First())
 	}
 	shared.Text = fmt.Sprintf("The offsets of %s groups were %s together", table.Digits(int64(len(shared.Groups))), verb)

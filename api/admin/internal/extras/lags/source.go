@@ -29,8 +29,8 @@ type nodeSource struct {
 const (
 	rangesTimeout = 3600 * time.Millisecond
 	agesTimeout   = 800 * time.Millisecond // the searches continue in the background
-	// Every other step of a computation may use the time that is left of computeTimeout, but at least minStepTimeout and at most
-	// maxStepTimeout.
+	// A step of a lag computation that has no timeout above may use the rest of computeTimeout. It gets at least minStepTimeout
+	// and at most maxStepTimeout.
 	minStepTimeout, maxStepTimeout = 100 * time.Millisecond, 2 * time.Second
 	computeTimeout                 = 4800 * time.Millisecond
 )
@@ -68,8 +68,8 @@ func (s nodeSource) Prepare() {
 	}
 }
 
-// Scan visits the groups of one shard: first kcoord's groups, and then the broker's. The order matters if a group changes its
-// owner during the scan. The broker then has the group's complete offsets, so its version must come last.
+// Scan visits the groups of one shard: first kcoord's groups, and then the broker's. A group that changes its owner during the
+// scan may be visited twice. In that case the broker has the group's complete offsets, so the broker's version must come last.
 func (s nodeSource) Scan(shard int, visit func(lag.Scanned)) error {
 	var unreadable, panicked, watchErr error
 	err := s.node.ScanGroups(shard, func(g group.Scanned) {
@@ -91,7 +91,7 @@ func (s nodeSource) Scan(shard int, visit func(lag.Scanned)) error {
 	return cmp.Or(panicked, err, unreadable, lag.NewBrokerError(watchErr))
 }
 
-// scanned converts a group of kcoord.
+// scanned converts one of kcoord's own groups to the type from which package lag computes the lag.
 func scanned(g group.Scanned) lag.Scanned {
 	s := lag.Scanned{ID: g.ID, Rebalanced: g.Emptied, Offsets: g.Offsets}
 	var first, last int64

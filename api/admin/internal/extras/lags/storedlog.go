@@ -16,7 +16,8 @@ type storedLog struct {
 	times, starts, ends []int64
 }
 
-// storedLogs are the logs that a partition has had, oldest first. A new log begins when the topic is created again or truncated.
+// storedLogs has one storedLog for each incarnation of a partition's log, oldest first. A new incarnation begins when the topic
+// is recreated, or when a truncation lowers the end offset.
 type storedLogs []*storedLog
 
 func storedLogsOf(samples []history.LogSample, partition int32) (all storedLogs) {
@@ -46,7 +47,7 @@ type storedLag struct {
 	// isKnown means that the fields below are valid.
 	isKnown   bool
 	start     int64 // the log start offset in the sample before the point
-	low, high int64 // the end offsets in the samples before and after the point
+	low, high int64 // the end offsets in the stored samples just before and just after this point of the chart
 	end       int64 // the estimated end offset at the point, between low and high
 	age       int64 // the age of the first unread record, in milliseconds
 	hasAge    bool
@@ -55,7 +56,7 @@ type storedLag struct {
 // total returns the lag of an offset if the partition's end offset is end, which must be between s.low and s.high.
 func (s storedLag) total(offset, end int64) lag.Total {
 	records := end - max(offset, s.start)
-	return lag.Measured(records, s.age, s.hasAge && records > 1) // a lag of 1 gets no age: it may be a marker, which no consumer reads
+	return lag.Measured(records, s.age, s.hasAge && records > 1) // a lag of 1 gets no age, because that one record may be a transaction marker, which no consumer reads
 }
 
 // lagAt returns the lag of a position at a time, from the stored samples around that time. The function spacing returns the usual
@@ -88,7 +89,7 @@ func (l *storedLog) lagAt(at, offset int64, spacing func(at int64) int64) stored
 	case s.low == s.high, offset >= s.high:
 	case l.followsHole(after, spacing):
 		return storedLag{}
-	case offset != s.low: // a group at s.low had read everything, and new records may have come after the point, so keep s.end
+	case offset != s.low: // at offset s.low the group had read everything, and the next records may be newer than the time at, so do not interpolate
 		s.end = interpolate(at, l.times[before], l.times[after], s.low, s.high)
 	}
 	if first := max(offset, s.start); first < s.high {

@@ -24,7 +24,7 @@ const (
 	maxLimit     = 1000
 	maxWorst     = 5  // limits the groups that are listed for one kind of finding, and as readers of one topic
 	maxAttention = 20 // limits the groups in Survey.Attention, and the items of Survey.SharedAccidents
-	// patience is how long a survey waits for the lag and for the broker's groups.
+	// patience is how long Service.Survey waits for the lag snapshot and for the list of the broker's groups.
 	patience = 150 * time.Millisecond
 	// steps is the number of batches into which a survey divides the shards when it lists their groups. This bounds the survey's
 	// memory.
@@ -155,7 +155,7 @@ func (s *Service) recentFacts(ctx context.Context, node *coordinator.Node) (*lag
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	list := func() *BrokerList {
-		return s.ListAtBroker(context.Background(), inspect.GroupFilter{}, true) // each of its steps has a time limit
+		return s.ListAtBroker(context.Background(), inspect.GroupFilter{}, true) // needs no deadline: each step of ListAtBroker has its own time limit
 	}
 	listed := make(chan *BrokerList, 1)
 	go func() {
@@ -226,12 +226,12 @@ func (v *Survey) add(r *Row) {
 	if age, isKnown := g.Age(); isKnown {
 		r.age = age
 	}
-	if r.IsAtBroker && verdict.isShared { // the broker's list may be older than the snapshot
+	if r.IsAtBroker && verdict.isShared { // use the snapshot's member count, because the broker's list of groups may be older
 		r.Members = g.Members
 	}
 	findings, isIgnored := diagnosis.Diagnose(&verdict.facts, verdict.at), verdict.facts.IsIgnored
 	v.addFindings(r, &verdict.facts, findings)
-	r.rank = diagnosis.Urgency(&verdict.facts, findings) // unlike in addFindings, the findings in SharedAccidents count too
+	r.rank = diagnosis.Urgency(&verdict.facts, findings) // the rank covers all findings, even those that addFindings skips because they are in SharedAccidents
 	if g.Uncommitted+g.BeyondEnd+g.WithoutAge > 0 && !isIgnored {
 		v.Unknown.add(r)
 	}

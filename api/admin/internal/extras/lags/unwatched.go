@@ -81,8 +81,8 @@ func (s unwatchedSource) Reread(_ time.Time, suspects []lag.Suspect, visit func(
 	return s.again.visit(s.ctx, s.groups, suspects, visit)
 }
 
-// visit asks the broker again for each group that is in both lists, among and suspects. It passes each group that it could read
-// to the callback visit.
+// visit reads some groups from the broker again: the groups in the argument among that are also listed in suspects. It passes
+// each group that it could read to the callback visit.
 func (read readAgain) visit(ctx context.Context, among []*inspect.Group, suspects []lag.Suspect, visit func(lag.Scanned)) error {
 	isSuspect := make(map[string]bool, len(suspects))
 	for _, g := range suspects {

@@ -43,8 +43,8 @@ func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (App
 	return a, nil
 }
 
-// withAuthor sets the user "unknown" if nothing identifies the author of a change. Otherwise a plan with a suitable Reason could
-// pose as a change by kcoord itself.
+// withAuthor sets by.User to "unknown" if nothing identifies the author of a change. Without an author, a caller could choose a
+// Plan.Reason that makes its change look like one that kcoord made by itself.
 func withAuthor(by history.Actor) history.Actor {
 	if by == (history.Actor{Command: by.Command}) {
 		by.User = "unknown"
@@ -79,12 +79,12 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 		}
 	}
 	s.OffsetsSet, err = inspect.AskGroup[group.OffsetsSet](context.WithoutCancel(ctx), pl.Inspector.Coordinator, s.SetOffsets)
-	// An import command has read the broker's offsets with its own credentials. So it may go on even if ACLs hide the group from
-	// kcoord's account.
+	// ACLs may hide the group from kcoord's account. An import may go on even then, because the import command has read the
+	// broker's offsets with its own credentials.
 	s.isUnchecked = inspect.IsHidden(err)
 	if (inspect.IsAtBroker(err) || s.isUnchecked) && plan.MayImport {
 		err = pl.ImportRefusal
-		if err == nil && !dryRun { // once kcoord owns the group, the watcher ignores the broker's changes that it has not read yet
+		if err == nil && !dryRun { // let the watcher catch up now: it ignores the broker's unread changes once kcoord owns the group
 			_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
 		}
 		if err == nil && !s.isUnchecked {
@@ -101,7 +101,7 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 	return s, s.refusal()
 }
 
-// refusal returns why the group has refused the plan, or nil.
+// refusal returns the reason why the plan was refused, as an error for the caller. It returns nil if the plan was accepted.
 func (s submission) refusal() error {
 	switch s.Code {
 	case 0:

@@ -35,8 +35,9 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 		} else if before.Owner != ownership.Broker {
 			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
 		}
-		// Let the watcher read the group's earlier commits first. Otherwise the history could attribute an earlier commit of the
-		// same offsets to this plan, or record wrong previous offsets.
+		// Before the plan is written, wait until kcoord's watcher has read the group's earlier commits from the broker. Otherwise
+		// the history could mistake an earlier commit of the same offsets for this plan's commit, or record wrong previous
+		// offsets.
 		_ = pl.verify(ctx, s.Group, inspect.ListPatience)
 	}
 	s.atBroker = inspect.GroupAtBroker(ctx, b, s.Group)
@@ -55,8 +56,8 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	return true, err
 }
 
-// claimForBroker returns the owner of a group. If the group was deleted, it makes the broker the owner. If two calls return
-// different values of Stamp, a change of the owner has begun between them.
+// claimForBroker returns the owner of a group. If the group was deleted, it first makes the broker the owner. A caller can
+// compare Answer.Stamp from two calls: if the values differ, a change of the owner has begun between the calls.
 func (pl *Planner) claimForBroker(ctx context.Context, id string) ownership.Answer {
 	return pl.Inspector.Node().Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Claim: true}})[0]
 }

@@ -50,7 +50,7 @@ func (pl *Planner) Check(ctx context.Context, plan *Plan, o CheckOptions) (c Che
 // NotesOn returns a note for each change whose new offset may be outside the partition's log. The map's key is the index in
 // changes.
 func (pl *Planner) NotesOn(ctx context.Context, changes []Change) map[int32]string {
-	logs, _ := pl.Broker.Ranges(ctx, topicsToSet(changes)) // each unknown log gets a note
+	logs, _ := pl.Broker.Ranges(ctx, topicsToSet(changes)) // after an error, noteOn adds a note for each partition whose range is unknown
 	notes := map[int32]string{}
 	for i, c := range changes {
 		if c.New == nil {

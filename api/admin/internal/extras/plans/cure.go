@@ -23,12 +23,13 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Choice says what `kcoord groups cure` does with a committed offset that has moved past the records of a refused commit: move it
-// back, or keep it.
+// Choice is the operator's decision for `kcoord groups cure`. After kcoord has refused a commit, another commit may have moved
+// the group's offset past the records that the refused commit covered. The cure either moves that offset back or keeps it.
 type Choice string
 
-// The values of Choice. If the operator makes no choice, the plan moves the offsets back, as with GoBack. But such a plan cannot
-// be applied if an offset may have moved past the records of a refused commit.
+// The values of Choice. If the operator makes no choice, the plan moves the offsets back, as with GoBack. But if an offset may
+// have moved past the records of a refused commit, the operator must choose: ApplyCure then rejects a plan that was made without
+// a choice.
 const (
 	GoBack Choice = "go-back"
 	Keep   Choice = "keep"
@@ -54,7 +55,7 @@ type CurePlan struct {
 }
 
 // PlanCure plans the offset changes after which kcoord stops refusing a group's commits. It fails if the group has members that
-// may have fetched their offsets. There is one exception: the choice is Keep, and no offset has to change. That plan has no
+// may have fetched their offsets, unless req.Choice is Keep and no offset has to change. In that case it returns a plan without
 // changes, so the members can go on committing.
 func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
@@ -147,7 +148,7 @@ func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Rec
 		return nil, nil, err
 	}
 	refused := membercheck.Decode(stored)
-	if refused.IsGuarded { // the broker owns the group, so kcoord's record may lack the group's latest commits
+	if refused.IsGuarded { // the broker owns the group, so refused may lack the latest commits: add them from the broker's offsets
 		for _, o := range g.Offsets {
 			refused.Commit(time.Now(), []membercheck.Offset{{TopicPartition: o.TopicPartition(), Offset: o.Offset}})
 		}
@@ -168,7 +169,7 @@ func checkNoReaders(refused *membercheck.Record, g *inspect.Group) error {
 	return nil
 }
 
-// findInputs returns the ids of the topics that the application is known to read. It also returns a copy of the argument refused.
+// findInputs returns a copy of the record of refused commits, and the ids of the topics that the application is known to read.
 // Both results leave out deleted topics.
 func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, map[string][16]byte, error) {
 	known := slices.AppendSeq(slices.Clone(refused.Inputs), maps.Keys(refused.Topics))
@@ -194,7 +195,8 @@ func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, 
 	return refused.WithoutEnded(current), inputs, nil
 }
 
-// cureChanges returns the new offset of each input partition. It never moves an offset forward, except to the start of its log.
+// cureChanges returns the new offset of each partition that the application reads. It never moves an offset forward, except to
+// the partition's log start offset.
 func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *membercheck.Record, inputs []string) (changes []Change, _ error) {
 	if len(inputs) == 0 {
 		return nil, nil
@@ -324,8 +326,8 @@ type Cured struct {
 	Fenced []string // transactional ids
 }
 
-// ApplyCure carries out a CurePlan. It ends the group's refusals only as its last step, so that the operator can plan again after
-// a failure.
+// ApplyCure carries out a CurePlan. kcoord keeps refusing the group's commits until the last step, so that the operator can plan
+// again if an earlier step fails.
 func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Actor, caller txn.Client) (a Cured, _ error) {
 	if plan.NeedsChoice {
 		return a, status.Errorf(codes.InvalidArgument, "a commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)

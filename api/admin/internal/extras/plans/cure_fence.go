@@ -49,8 +49,8 @@ func (pl *Planner) refusedProducers(ctx context.Context, refused *membercheck.Re
 	return found, nil
 }
 
-// fenceRefused fences the refused producers: it initializes each transactional id as a new producer would. That also aborts the
-// id's open transaction. After an error, it returns the ids that it has fenced so far.
+// fenceRefused fences the producers whose commits kcoord has refused. It initializes each transactional id as a new producer
+// would, which also aborts the id's open transaction. After an error, it returns the ids that it has fenced so far.
 func (pl *Planner) fenceRefused(ctx context.Context, refused *membercheck.Record, caller txn.Client) (fenced []string, _ error) {
 	producers, err := pl.refusedProducers(ctx, refused)
 	if err != nil {

@@ -52,7 +52,7 @@ func (pl *Planner) DeleteAtBroker(ctx context.Context, id string, by history.Act
 		err = nil
 	}
 	n.Watcher().Announce(id, p.Answered(err == nil))
-	_ = inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) // wait until the history has the deletion, so that a crash cannot lose its author
+	_ = inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) // wait until the history has the deletion; otherwise a crash could lose the record of who deleted the group
 	for _, o := range g.Offsets {
 		deleted = append(deleted, group.OffsetChange{Topic: o.Topic, Partition: o.Partition, Expected: o.Offset, New: -1})
 	}
@@ -62,7 +62,8 @@ func (pl *Planner) DeleteAtBroker(ctx context.Context, id string, by history.Act
 	return deleted, deletionStatus(id, err)
 }
 
-// saveOffsets makes sure that the watcher has stored exactly the offsets that a group has now. Otherwise it fails.
+// saveOffsets stores the current offsets of one of the broker's groups in the history, so that they can be restored. It fails
+// unless the stored offsets are exactly those in g.
 func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	n := pl.Inspector.Node()
 	if !inspect.IsWatching(n) || !n.HasHistory() || len(g.ID) > history.MaxID {
@@ -72,7 +73,7 @@ func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, planPatience)
 	defer cancel()
 	err := pl.verify(ctx, g.ID, planPatience)
-	if err == nil && n.Watcher().Status().Sampled != nil { // a watcher that polls cannot see offsets in topics that ACLs hide
+	if err == nil && n.Watcher().Status().Sampled != nil { // the watcher polls the broker, and polls miss the offsets of topics that ACLs hide from kcoord
 		err = inspect.CheckNoHiddenTopics(ctx, pl.Inspector.Brokers(), g.ID)
 	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {

@@ -17,13 +17,13 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// An omission is a selected group that gets no plan, although the accident that is being undone may have changed it. A warning
-// gives the reason. Scripts do not read warnings, so each such group is also reported as refused, unless the request is forced.
+// An omission is a group that an undo selects but leaves out of its plans, although the group may need a change. A warning gives
+// the reason. Scripts do not read warnings, so each such group is also reported as refused, unless the request is forced.
 
 var errOmitted = errors.New("kcoord cannot tell whether it needs a change: check its history, or select the other groups with --pattern")
 
-// reportOmissions reports one refusal for each selected group that gets no plan. For a forced request, it lists these groups in
-// one warning instead.
+// reportOmissions reports each group in ids as refused. These groups were selected, but get no plan. If the request is forced,
+// reportOmissions refuses none of them, and lists them in one warning.
 func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) error {
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	switch {
@@ -39,8 +39,8 @@ func reportOmissions(req *RestoreMany, ids []string, report func(Report) error) 
 	return report(r)
 }
 
-// reportUnknown reports the selected groups for which kcoord keeps no history. A restore to a time must leave these groups out.
-// It skips the groups in the sorted list known, which get their own results.
+// reportUnknown reports the selected groups for which kcoord keeps no history, and which therefore cannot be restored to an
+// earlier time. The argument known is a sorted list of groups that get their own results. reportUnknown skips these.
 func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []string, report func(Report) error) error {
 	ids, err := pl.unwatchedGroups(ctx, req)
 	if err != nil {
@@ -53,8 +53,8 @@ func (pl *Planner) reportUnknown(ctx context.Context, req *RestoreMany, known []
 	return reportOmissions(req, slices.DeleteFunc(ids, isKnown), report)
 }
 
-// omittedByUndo returns the selected groups that get no plan in an undo, although the accident may have changed them. It also
-// returns warnings, in addition to those from choiceWarnings and knownGroups.
+// omittedByUndo returns the selected groups that an undo leaves out, although the change that it reverses may have affected them.
+// It also returns warnings. These do not include the warnings from choiceWarnings and knownGroups.
 func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyHistories, c restore.Choice, isLeftOut func(id string) bool) (ids, warnings []string, _ error) {
 	since := req.since()
 	if since.IsZero() {
@@ -84,11 +84,12 @@ func (pl *Planner) omittedByUndo(ctx context.Context, req *RestoreMany, h *manyH
 	return ids, append(warnings, more...), err
 }
 
-// omittedAsDenied finds the offsets that an undo cannot restore because kcoord's account may not describe their topic. These are
-// offsets that kcoord removed when the topic seemed deleted.
+// omittedAsDenied finds the offsets that an undo cannot restore because kcoord's account lacks the Describe right on their topic.
+// kcoord removed these offsets when the topic seemed deleted.
 //
-// It returns the groups that may have lost such offsets in one of the chosen batches of changes, and a warning that names the
-// topics. The warning also names the topics of later removals, because the operator may mean to undo those removals instead.
+// The argument chosen has the batches of changes that the undo reverses. omittedAsDenied returns the groups that may have lost
+// such offsets in one of these batches, and a warning that names the topics. The warning also names the topics whose offsets were
+// removed later, because the operator may mean to undo those later removals.
 func (h *manyHistories) omittedAsDenied(chosen []*restore.Batch) (ids, warnings []string) {
 	var topics []string
 	for _, d := range h.denied {

@@ -77,7 +77,8 @@ func (pl *Planner) unnoticedGroups(ctx context.Context, req *RestoreMany, batche
 	return ids, []string{fmt.Sprintf("the plan may lack groups that use assign(), because their reset can look like progress%s: %s", examples, compareAdvice(before))}, nil
 }
 
-// groupWithoutMembers has the time of a group's latest commit, and the time when its last member left, which may be zero.
+// groupWithoutMembers is an empty group. committed is the time of its latest commit. emptied is the time when its last member
+// left, and may be zero.
 type groupWithoutMembers struct {
 	id                 string
 	isOwn              bool

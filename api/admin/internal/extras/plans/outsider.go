@@ -47,9 +47,9 @@ func (pl *Planner) warnOfOutsider(ctx context.Context, id string, committed time
 	return nil
 }
 
-// catchUp waits for the watcher, and reports whether the watcher has seen a group's latest commit. If the watcher has a problem,
-// catchUp waits only if the group has committed recently. Without this rule, a command that plans many groups would wait in vain
-// for each one.
+// catchUp waits until the watcher, which follows the broker's groups, has seen a group's latest commit. It reports whether the
+// watcher has seen it. If the watcher has a problem, catchUp waits only for a group that has committed recently. Otherwise a
+// command that plans many groups would wait in vain for each one.
 func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time.Time) bool {
 	isInVain := n.Watcher().Status().Problem != nil && time.Since(latestCommit(n, id, committed)) >= diagnosis.Late
 	return !isInVain && inspect.SyncWatcher(ctx, n, id, inspect.ListPatience) == nil
@@ -59,8 +59,8 @@ func catchUp(ctx context.Context, n *coordinator.Node, id string, committed time
 type author int
 
 const (
-	toolOrMember   author = iota // a tool or a group member, which needs no warning
-	outsiderOrTool               // the history cannot tell an outsider from a tool
+	toolOrMember   author = iota // a tool or a group member; neither needs a warning
+	outsiderOrTool               // the history cannot tell whether a tool or a consumer outside the group has committed
 	outsider                     // a consumer that is no member
 )
 
@@ -72,8 +72,8 @@ const (
 func judgeLatestCommit(committed time.Time, events []history.Event, current history.Event, knownSince time.Time) author {
 	committed = committed.Truncate(time.Millisecond) // as in the history
 	isSince := func(e history.Event) bool {
-		// Check the commit times in the changes too. They come from the broker's clock, and may be later than the time of the
-		// event.
+		// Also check the commit time of each offset in e.Changes. These times come from the broker's clock, and may be later than
+		// e.At.
 		return !e.At.Before(committed) || slices.ContainsFunc(e.Changes, func(c history.Change) bool { return !c.After.Committed.Before(committed) })
 	}
 	found := outsider
@@ -81,8 +81,9 @@ func judgeLatestCommit(committed time.Time, events []history.Event, current hist
 		found = outsiderOrTool
 	}
 	for _, e := range restore.Judge(events, current, func([]string) map[entity.TopicPartition]history.Position { return nil }) {
-		// A consumer's first commit looks like a reset, so the event's kind may be a guess. The client id shows whether a tool
-		// has sent the commit. But events from the broker's log have no client id, so for them e.Doubt decides.
+		// A consumer's first commit looks like a reset, so the event's kind may be a guess. It is no guess if the commit has a
+		// tool's client id. Events from the broker's log have no client id, so their kind counts as a guess unless e.Doubt is
+		// Certain.
 		isGuess := e.IsCommit && !e.Sender().HasToolID() && (e.Source == history.Coordinated || e.Doubt != history.Certain)
 		switch {
 		case !isSince(e), e.Kind == history.Rewind, e.Kind == history.Jump:
@@ -114,7 +115,7 @@ func (pl *Planner) noteCommit(s submission) {
 }
 
 // latestCommit returns the time of a group's latest commit. If the broker coordinates the group and kcoord watches it, the result
-// is the broker's timestamp. Otherwise latestCommit returns its argument own.
+// is the broker's timestamp. Otherwise the result is the time that the caller has passed as own.
 func latestCommit(n *coordinator.Node, id string, own time.Time) time.Time {
 	if found, isWatched := n.Watcher().Find(id); isWatched && !n.HasGroup(id) {
 		return found.Committed

@@ -31,7 +31,8 @@ import (
 type Planner struct {
 	Inspector *inspect.Inspector
 	Broker    *topicinfo.Client
-	// ImportRefusal is the error for each plan that would take a group from the broker. If it is nil, such plans are allowed.
+	// ImportRefusal is the error with which the Planner refuses any plan that would move a group from the broker to kcoord. If it
+	// is nil, such plans are allowed.
 	ImportRefusal error
 
 	commits   sync.Map                       // maps a group id to the time.Time at which a plan committed its offsets; see noteCommit
@@ -79,7 +80,7 @@ func (c *Change) keepPosition(now *cluster.Offset) {
 // readGroup reads a group for a plan. It fails if the broker owns the group and mayAskBroker is false.
 func (pl *Planner) readGroup(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.Inspector.GroupWithOffsets(ctx, id, mayAskBroker)
-	if b := pl.Inspector.Brokers(); inspect.IsAtBroker(err) && b != nil { // the error advises a take, which is impossible for streams groups and share groups
+	if b := pl.Inspector.Brokers(); inspect.IsAtBroker(err) && b != nil { // err advises moving the group to kcoord, but streams groups and share groups cannot be moved
 		switch found := inspect.GroupAtBroker(ctx, b, id); found.Type {
 		case cluster.StreamsGroup:
 			return nil, status.Errorf(codes.NotFound, `group %q is a streams group, which stays at the broker: set "broker" in the request`, id)

@@ -15,7 +15,7 @@ import (
 type InUseError struct {
 	Group, State string
 	Members      []cluster.Member
-	Topics       []string // the members read these topics, whose offsets would be deleted
+	Topics       []string // the topics whose offsets the plan would delete although members read them
 }
 
 func (e *InUseError) Error() string {

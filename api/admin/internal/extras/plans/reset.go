@@ -66,7 +66,7 @@ type resetPlanner struct {
 	logs      lag.Ranges
 	atTime    kadm.ListedOffsets                // the offsets at the requested time, if the target is a timestamp
 	logsErr   error                             // why the logs of some partitions are unknown
-	offline   map[entity.TopicPartition]bool    // existing partitions with an unknown log, if the request allows them
+	offline   map[entity.TopicPartition]bool    // the partitions that exist but whose offsets the brokers did not report; nil unless req.AllowOffline is set
 	set       map[entity.TopicPartition]*Change // the requested offsets, if the target is Set
 	topicHint func(name string) string          // suggests one of the broker's topics
 }
@@ -111,7 +111,8 @@ func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 		plan.Changes = append(plan.Changes, *c)
 	}
 	keepUnmoved(plan.Changes, g.Offsets, req.Target == Set)
-	// Ask the group whether it allows the deletion. A group with members refuses it only for the topics that these members read.
+	// Check with a dry run that the offsets may be deleted. If the group has members, it protects only the offsets of the topics
+	// that these members read.
 	if req.Target == Delete && !req.AllowMembers {
 		if _, err := pl.submit(ctx, plan, history.Actor{}, true); err != nil {
 			return nil, err
@@ -120,8 +121,8 @@ func (pl *Planner) PlanReset(ctx context.Context, req *Reset) (*Plan, error) {
 	return plan, nil
 }
 
-// keepUnmoved preserves the leader epoch and the metadata of each offset that the plan does not move. If isExact is set, the
-// request has specified these values itself, and may replace them.
+// keepUnmoved preserves the leader epoch and the metadata of each offset that the plan does not move. isExact means that the
+// request specifies its own leader epochs and metadata, which may then replace the current ones.
 func keepUnmoved(changes []Change, committed []cluster.Offset, isExact bool) {
 	unmoved := map[entity.TopicPartition]*Change{}
 	for i, c := range changes {
@@ -157,7 +158,7 @@ func (pl *Planner) newPlanner(ctx context.Context, req *Reset, committed []clust
 	}
 	p.logs, p.logsErr = pl.Broker.SharedRanges(ctx, topics)
 	if req.Target == ToTime {
-		if req.Number < 0 { // for brokers, negative times stand for the start and the end of a partition
+		if req.Number < 0 { // ListOffsets would read a negative time as "earliest" or "latest"
 			return nil, status.Error(codes.InvalidArgument, "the time is before 1970: use earliest instead")
 		}
 		if ahead := time.Until(time.UnixMilli(req.Number)); ahead > futureAfter && req.RefuseFuture {
@@ -306,7 +307,7 @@ func (p *resetPlanner) choose(chosen map[entity.TopicPartition]bool) {
 			partitions = slices.AppendSeq(offline[t.Topic], maps.Keys(p.logs[t.Topic]))
 		}
 		if len(partitions) == 0 {
-			partitions = []int32{0} // p.change returns an error for it: the topic does not exist
+			partitions = []int32{0} // the topic does not exist: choose partition 0, so that p.change reports the error
 		}
 		for _, n := range partitions {
 			chosen[entity.PartitionOf(t.Topic, n)] = true
@@ -354,8 +355,8 @@ func (p *resetPlanner) change(tp entity.TopicPartition) (*Change, error) {
 		if !ok || found.Err != nil {
 			return nil, status.Errorf(codes.Unavailable, "%s-%d: %v", tp.Topic, tp.Number, cmp.Or(found.Err, p.logsErr))
 		}
-		// The log's end offset was read before the search by time. So if the search finds no record, a reset to that end offset
-		// skips no record that has arrived since.
+		// If the search by time finds no record, the new offset is log.End. That skips no record that has arrived since the
+		// search, because log.End was read before the search.
 		c.New, _ = nearest(log, found.Offset)
 		if found.Offset < 0 || found.Offset >= log.End {
 			c.New, c.Note = new(log.End), "no record since that time"
