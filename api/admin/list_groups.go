@@ -18,8 +18,8 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag"
 )
 
-// A page of groups consists of whole shards, and the page number is the index of its first shard. The page is filled in steps of
-// 1/pageSteps of all shards, until it has pageSize groups.
+// A page of groups consists of whole shards, and the page number is the index of its first shard. listPage adds about 1/pageSteps
+// of all shards at a time, until the page has at least pageSize groups.
 const pageSteps = 20
 
 var pageSize = 25_000 // tests lower it
@@ -53,7 +53,7 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	}
 	if nextPage == nil && req.GetBroker() {
 		atBroker := g.lags.ListAtBroker(ctx, inspect.GroupFilter{States: list.States, Types: list.Types, Pattern: pattern}, req.GetLag())
-		own = slices.DeleteFunc(own, func(l group.Listed) bool { return atBroker.Has(l.ID) }) // a group in both lists was given back meanwhile
+		own = slices.DeleteFunc(own, func(l group.Listed) bool { return atBroker.Has(l.ID) }) // a group in both lists has moved from kcoord to the broker meanwhile
 		judge.Unwatched = atBroker.Unwatched
 		resp.BrokerGroups = g.listedGroups(req, judge, atBroker.Groups, true)
 		resp.DeletedGroups, resp.BrokerUnknown = validTexts(atBroker.Deleted), errorText(atBroker.Err)
@@ -66,13 +66,13 @@ func (g *groups) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest)
 	return resp, nil
 }
 
-// onlyRefused returns the groups that would exist if kcoord had not refused all their commits.
+// onlyRefused returns the groups that do not exist because kcoord has refused all their commits.
 func (g *groups) onlyRefused(pattern *regexp.Regexp) (found []group.Listed) {
 	node := g.inspector.Node()
 	if node == nil {
 		return nil
 	}
-	report, _ := node.MemberChecks() // after an error, listing the other groups fails too, and reports it
+	report, _ := node.MemberChecks() // ignore the error: listing the other groups then fails too, and returns its own error
 	for _, checked := range report.Groups {
 		if checked.Denied > 0 && !checked.Refusals.IsGuarded && !node.HasGroup(checked.ID) && (pattern == nil || pattern.MatchString(checked.ID)) {
 			found = append(found, group.Listed{ID: checked.ID, State: "Dead"})
@@ -81,7 +81,8 @@ func (g *groups) onlyRefused(pattern *regexp.Regexp) (found []group.Listed) {
 	return found
 }
 
-// listedGroups converts the groups of one owner.
+// listedGroups converts groups to the API's messages. They all belong to the broker if isAtBroker is set, and to kcoord
+// otherwise.
 func (g *groups) listedGroups(req *adminpb.ListGroupsRequest, judge lags.Judge, groups []group.Listed, isAtBroker bool) []*adminpb.ListedGroup {
 	annotate, all := g.inspector.Annotator(), make([]*adminpb.ListedGroup, len(groups))
 	var l inspect.Listed // one allocation for all groups
@@ -173,7 +174,7 @@ const recentLagTimeout = 15 * time.Second
 func (g *groups) lag(ctx context.Context, req *adminpb.ListGroupsRequest, source lag.Source) *lag.Snapshot {
 	get, timeout := g.lags.Cache.Fresh, recentLagTimeout
 	if req.GetPaged() && req.GetPage() > 0 {
-		get, timeout = g.lags.Cache.Latest, 0 // the first page has waited already
+		get, timeout = g.lags.Cache.Latest, 0 // do not wait: the request for the first page has already waited for the lag
 	} else if req.GetRecentLag() {
 		get = g.lags.Cache.Recent
 	}

@@ -110,8 +110,8 @@ func moveReport(r coordinator.MoveReport) *adminpb.MoveReport {
 	}
 }
 
-// reportQueue buffers the progress reports of ApplyMoves, so that a caller that does not read them cannot delay the work. Kafka
-// clients wait while their group or transactional id changes its owner.
+// reportQueue buffers the progress reports of ApplyMoves, so that a caller that does not read them cannot delay the moves. Such a
+// delay would block Kafka clients, because they wait while their group or transactional id changes its owner.
 type reportQueue struct {
 	changed chan struct{}
 

@@ -8,7 +8,7 @@ const (
 	OwnerBroker = "broker"
 )
 
-// AtBroker returns the message for a call about a group or transactional id that the broker owns.
+// AtBroker returns the error text with which the API says that the broker, and not kcoord, owns a group or transactional id.
 func AtBroker(id string, isTxn bool) string {
 	return inspect.AtBrokerError{ID: id, IsTxn: isTxn}.Error()
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// These constants limit the listings of records. A running listing reads a snapshot, which keeps the log's memory and files from
-// being freed.
+// These constants limit the listings of records. Each running listing holds a snapshot of the log, and so keeps the log's memory
+// and files from being freed.
 const (
 	maxListing = 8
 	// maxListingPause is how long a listing waits for a client that does not read.

@@ -25,7 +25,7 @@ func (h *historyService) PlanRestores(req *adminpb.PlanRestoresRequest, stream g
 		many.Until = time.UnixMilli(req.GetUntilMs())
 	}
 	for _, text := range req.GetPatterns() {
-		if text == "" { // probably an unset shell variable
+		if text == "" { // an empty pattern probably comes from an unset shell variable
 			return status.Error(codes.InvalidArgument, "the pattern is empty: to select all groups, use --all-groups")
 		}
 		pattern, err := compilePattern(text)

@@ -86,7 +86,7 @@ func (t *transactions) addUses(ctx context.Context, notes map[string]txn.MoveNot
 	var atBroker kadm.DescribedTransactions
 	if len(ids) > 0 { // without ids, DescribeTxns would describe all of them
 		atBroker, err = t.broker.DescribeTxns(ctx, ids...)
-		if errors.Is(err, context.Canceled) { // after other errors, some times stay unknown
+		if errors.Is(err, context.Canceled) { // ignore other errors: they only leave the time of last use unknown for some ids
 			return moveStatus(err)
 		}
 	}

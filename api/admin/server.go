@@ -51,7 +51,7 @@ type Server struct {
 	health    *health.Server
 	draining  <-chan struct{}
 	drain     *context.CancelFunc // closes draining; a pointer, because Server must stay comparable
-	extras    *sync.WaitGroup     // the tracker of accidents and the sampler of logs
+	extras    *sync.WaitGroup     // background tasks that look for accidental offset changes, and record the partitions' start and end offsets
 }
 
 // MaxMessage is the largest request or response in bytes. A plan for a million partitions fits.
@@ -77,13 +77,15 @@ type Options struct {
 	// ClusterVersion returns the cluster's metadata.version, or "" if it is not known. The field is nil if the broker is
 	// embedded.
 	ClusterVersion func() string
-	// FeatureNeeds compares the cluster's features with kcoord's needs, or returns nil if it cannot. The field itself may be nil.
+	// FeatureNeeds may be nil. If set, it compares the cluster's features with kcoord's needs, and returns nil if it cannot
+	// compare them.
 	FeatureNeeds func() []features.Need
-	// RefusedDowngrade returns why kcoord last refused a change of Kafka's features, or nil if there is no such refusal. The
-	// field itself may be nil.
+	// RefusedDowngrade may be nil. If set, it returns why kcoord last refused a change of Kafka's features, or nil if there is no
+	// such refusal.
 	RefusedDowngrade func() *features.Refusal
 	// Metrics is where the server registers its counter of accidents, such as mistaken offset resets. If Metrics is set, the
-	// server also looks for accidents and samples the partitions' logs in the background, until Drain is called.
+	// server also runs two background tasks until Drain is called. One looks for accidents, and the other records the start and
+	// end offsets of partitions.
 	Metrics prometheus.Registerer
 	// Condition returns the node's current condition for DescribeNode, such as its problems and the brokers that it sees.
 	Condition func(context.Context) *adminpb.NodeCondition
@@ -171,7 +173,7 @@ func New(o Options) *Server {
 // like all others. The context of a call must have a peer with the client's address and, with TLS, its certificates.
 func (s *Server) InProcess() grpc.ClientConnInterface { return s.inProcess }
 
-// Reader is like InProcess, for kcoord's own calls. They need no credentials, and may only read.
+// Reader is like InProcess, but returns a connection for kcoord's own calls. These calls need no credentials, and may only read.
 func (s *Server) Reader() grpc.ClientConnInterface { return s.reader }
 
 func trustReader(context.Context) (identity, context.Context, error) {

@@ -19,9 +19,9 @@ type Tokens struct {
 
 	mu     sync.Mutex
 	byHash map[tokenHash]token
-	// hadWriter is true if a token has had the role write since kcoord started. While it is false, the operators of this machine
-	// may call the API without a token. It stays true until a restart, so that a revoked token or an unreadable file does not
-	// give them that access back.
+	// hadWriter is true if any token has had the role "write" since kcoord started. While hadWriter is false, the operators of
+	// this machine may call the API without a token. Once true, it stays true until a restart, so that a revoked token or an
+	// unreadable file does not give them that access back.
 	hadWriter bool
 }
 

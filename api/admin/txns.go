@@ -76,7 +76,7 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 		resp.BrokerTransactions, resp.BrokerUnknown = t.listedTxns(atBroker, true), errorText(brokerErr)
 	}
 	if req.GetBypasses() && len(listed) > 0 && errors.As(brokerErr, &inspect.UnlistedError{}) {
-		resp.BypassUnknown = resp.BrokerUnknown // do not search for bypasses: that would wait for the same failing broker again
+		resp.BypassUnknown = resp.BrokerUnknown // do not search for producers that bypass kcoord: the search would wait for the same failing broker again
 	} else if req.GetBypasses() {
 		found, err := t.inspector.BypassedAmong(ctx, listed)
 		for _, x := range resp.Transactions {
@@ -107,9 +107,11 @@ func (t *transactions) listedTxns(listed []inspect.ListedTxn, isAtBroker bool) (
 	return all
 }
 
-// addMoveNotes marks two kinds of transactional ids in a list. Ids of the first kind wait for a change of owner. Ids of the
-// second kind are back at the broker, but their producer still needs kcoord. If the list is of kcoord's own ids, addMoveNotes
-// also adds the second kind to it, because operators stop kcoord as soon as that list is empty.
+// addMoveNotes marks the listed transactional ids that wait for a change of owner. It also marks the ids that have moved back to
+// the broker, but whose producer still needs kcoord.
+//
+// Operators stop kcoord as soon as the list of its own ids is empty. So addMoveNotes also adds the ids that still need kcoord to
+// that list, although the broker owns them.
 func addMoveNotes(req *adminpb.ListTransactionsRequest, pattern *regexp.Regexp, notes map[string]txn.MoveNotes, resp *adminpb.ListTransactionsResponse) {
 	for _, x := range slices.Concat(resp.Transactions, resp.BrokerTransactions) {
 		n := notes[x.TransactionalId]
@@ -188,8 +190,8 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 	return resp, nil
 }
 
-// describe describes a transactional id, including a pending change of its owner. For an id of the broker, it returns both a
-// description and an inspect.AtBrokerError.
+// describe describes a transactional id, including a pending change of its owner. If the broker owns the id, describe returns
+// both a description and an inspect.AtBrokerError.
 func (t *transactions) describe(ctx context.Context, id string) (d *adminpb.DescribedTransaction, x txn.Explanation, err error) {
 	x, err = inspect.AskTxn[txn.Explanation](ctx, t.coordinator, txn.Explain{TransactionalID: id})
 	if inspect.IsAtBroker(err) {
@@ -222,7 +224,8 @@ func (t *transactions) addWaitingMove(d *adminpb.DescribedTransaction, owner str
 	return nil
 }
 
-// described converts an explanation, and adds the groups of its transaction.
+// described converts the coordinator's report on a transactional id to the API's message. It adds the groups that have pending
+// offsets in the transaction.
 func (t *transactions) described(ctx context.Context, x txn.Explanation) (*adminpb.DescribedTransaction, error) {
 	d := &adminpb.DescribedTransaction{TransactionalId: x.TransactionalID, Exists: x.Exists, Quarantined: x.Quarantined}
 	if !x.LastSeen.IsZero() {
@@ -300,7 +303,7 @@ func waitsFor(x txn.Explanation) string {
 func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.ExplainTransactionRequest) (*adminpb.ExplainTransactionResponse, error) {
 	id := req.GetTransactionalId()
 	d, x, describeErr := t.describe(ctx, id)
-	if describeErr != nil && !inspect.IsAtBroker(describeErr) { // an id of the broker may have a history from before its move
+	if describeErr != nil && !inspect.IsAtBroker(describeErr) { // go on if the broker owns the id: kcoord may have events from when it was the owner
 		return nil, describeErr
 	}
 	reader := txnHistory{Node: t.inspector.Node()}
@@ -362,7 +365,7 @@ func (t *transactions) ListOpenTransactions(ctx context.Context, req *adminpb.Li
 	}
 	slices.SortFunc(open, txn.ByAge)
 	resp.Transactions = make([]*adminpb.DescribedTransaction, min(len(open), limit))
-	var all errgroup.Group // the search for a transaction's groups waits for the syncs of their shards
+	var all errgroup.Group // describe the transactions concurrently, because each search for their groups waits until shards have synced
 	for i := range resp.Transactions {
 		all.Go(func() error {
 			return panics.Try(func() (err error) {

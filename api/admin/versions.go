@@ -45,7 +45,8 @@ var errNoRecords = status.Error(codes.FailedPrecondition,
 // progressInterval is the time between two messages about progress.
 const progressInterval = 200 * time.Millisecond
 
-// DescribeVersions returns the finalized version and the status of the rewrite.
+// DescribeVersions returns the finalized metadata.version. If a downgrade has rewritten the stored records or is rewriting them,
+// it also returns the status of that rewrite.
 func (v *versions) DescribeVersions(context.Context, *adminpb.DescribeVersionsRequest) (*adminpb.DescribeVersionsResponse, error) {
 	f := v.versions.Finalized()
 	resp := &adminpb.DescribeVersionsResponse{
@@ -196,7 +197,8 @@ func throttle(send func(*adminpb.PlanProgress)) func(upgrade.Progress) {
 	}
 }
 
-// Downgrade lowers the version and then sends the progress of the rewrite.
+// Downgrade lowers the metadata.version. It then streams the progress while kcoord rewrites the stored records in the older
+// format.
 func (v *versions) Downgrade(req *adminpb.DowngradeRequest, stream grpc.ServerStreamingServer[adminpb.DowngradeResponse]) error {
 	to, err := v.downgradeTarget(req.GetTo())
 	if err != nil {
@@ -217,7 +219,7 @@ func (v *versions) Downgrade(req *adminpb.DowngradeRequest, stream grpc.ServerSt
 	return v.sendRewrite(stream)
 }
 
-// sendRewrite sends the status of the rewrite until it ends.
+// sendRewrite sends the progress of rewriting the stored records after a downgrade, until that rewrite ends.
 func (v *versions) sendRewrite(stream grpc.ServerStreamingServer[adminpb.DowngradeResponse]) error {
 	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()

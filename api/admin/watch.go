@@ -70,14 +70,15 @@ func (g *groups) WatchGroup(req *adminpb.WatchGroupRequest, stream grpc.ServerSt
 	}
 }
 
-// watchAtBroker sends the description of a group of the broker if it has changed, and then waits until it is time to poll again.
-// A failure ends the stream only if nothing has been sent yet, because the group's coordinator may just be changing.
+// watchAtBroker does one round of polling for a group that the broker owns. It sends the group's description if that has changed,
+// and then waits until the next round. If the broker could not describe the group, its coordinator may just be moving. So such a
+// failure is passed on to the client only if nothing has been sent yet.
 func (g *groups) watchAtBroker(stream grpc.ServerStreamingServer[adminpb.DescribedGroup], found *inspect.Group, last *adminpb.DescribedGroup) (*adminpb.DescribedGroup, error) {
 	ctx := stream.Context()
 	now := described(found)
 	isKnown := found.BrokerFailure() == nil
 	if last == nil || isKnown && !proto.Equal(now, last) {
-		_ = inspect.SyncWatcher(ctx, g.inspector.Node(), found.ID, inspect.ListPatience) // the client will next look up the rebalance in the history
+		_ = inspect.SyncWatcher(ctx, g.inspector.Node(), found.ID, inspect.ListPatience) // update the history first, because the client looks up the rebalance there after this message
 		if err := stream.Send(now); err != nil {
 			return nil, err
 		}

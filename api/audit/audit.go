@@ -14,7 +14,8 @@ import (
 )
 
 // Caller is the client that asked for a change. Principal is always verified. User is verified only if the kernel has identified
-// the client as a user other than root and kcoord's own.
+// the client's user, and that user is neither root nor the user that runs kcoord. Otherwise User may be a name that the client
+// has sent.
 type Caller struct {
 	Address   string // host:port
 	Principal string // authenticated identity, such as "User:alice"; empty without authentication

@@ -29,8 +29,9 @@ func (m Move) Done(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moved to " + m.target())
 }
 
-// GuardChanged logs that `kcoord groups take` or `give-back` has turned the member check of a streams group on or off. The group
-// itself stays at the broker.
+// GuardChanged logs that `kcoord groups take` has turned the member check on for a streams group, or that `give-back` has turned
+// it off. With this check, kcoord verifies that transactional commits come from a member of the group. The group itself stays at
+// the broker.
 func (m Move) GuardChanged(log zerolog.Logger, by Caller, name string) {
 	text := "turned the member check on for a group of the broker"
 	if m.ToBroker {
@@ -39,7 +40,8 @@ func (m Move) GuardChanged(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg(text)
 }
 
-// Waiting logs that a transactional id will change its owner later, as soon as its producer can follow.
+// Waiting logs that the move of a transactional id is pending. The id changes its owner at a later request of its producer, when
+// the response can give that producer a new producer id.
 func (m Move) Waiting(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("moves to " + m.target() + " as soon as its producer can follow")
 }
@@ -70,7 +72,8 @@ func TxnRetired(log zerolog.Logger, by Caller, id string) {
 	Line(log, "owner").Str("transactionalId", id).EmbedObject(by).Str("undo", "start its producer again").Msg("retired a transactional id")
 }
 
-// MirrorResumed logs that the mirror may overwrite a group's offsets at the broker.
+// MirrorResumed logs that an operator has let kcoord copy a group's offsets to the broker again. The copy overwrites the offsets
+// that the broker has.
 func MirrorResumed(log zerolog.Logger, by Caller, group string) {
 	Line(log, "owner").Str("group", group).EmbedObject(by).Str("undo", "not possible").Msg("let the mirror overwrite the broker's offsets")
 }

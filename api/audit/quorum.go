@@ -16,7 +16,8 @@ func VoterRemoved(log zerolog.Logger, by Caller, node int32) {
 	quorumChange(log, by, "add", node).Msgf("removed node %d from the voters", node)
 }
 
-// ObserverRemoved logs that an observer was removed, so that kcoord no longer reports it when it stops.
+// ObserverRemoved logs that a node was removed from the observers. After the removal, kcoord does not report a problem when that
+// node stops.
 func ObserverRemoved(log zerolog.Logger, by Caller, node int32) {
 	Line(log, "quorum").EmbedObject(by).Str("undo", "start the node, or keep it running").Msgf("removed node %d from the observers", node)
 }

@@ -22,9 +22,9 @@ type ConsumerGroupMetadata interface {
 // ErrNoMember means that a client has no group, or has not joined it yet.
 var ErrNoMember = errors.New("client: the consumer is not a member of a group")
 
-// MetadataOf returns the current member and generation of a consumer. Call it after polling records and before allowing
-// a rebalance. The result then identifies the generation in which the records were read. After the next rebalance,
-// kcoord refuses it. With the consumer protocol, kcoord still accepts it for the partitions that the member has kept
+// MetadataOf returns the current member and generation of a consumer. Call it after polling records and before allowing a
+// rebalance. The result then identifies the generation in which the records were read. After the next rebalance, kcoord refuses
+// commits with this metadata. With the consumer protocol, kcoord still accepts them for the partitions that the member has kept
 // (KIP-1251).
 func MetadataOf(consumer *kgo.Client) (ConsumerGroupMetadata, error) {
 	group, _ := consumer.OptValue(kgo.ConsumerGroup).(string)

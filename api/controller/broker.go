@@ -19,7 +19,8 @@ const (
 	anyBroker         = -1
 )
 
-// DialFunc opens a tool's own connection to a broker, like kafka.Listener.Dial. The certificate may be nil.
+// DialFunc opens a connection to a broker on behalf of one Kafka tool, like kafka.Listener.Dial. The argument client is the
+// tool's certificate, and may be nil.
 type DialFunc func(ctx context.Context, node int32, client *x509.Certificate) (net.Conn, error)
 
 // Brokers has a DialFunc for each way in which a broker can authenticate a tool. A DialFunc is nil if no listener offers that

@@ -61,7 +61,7 @@ func (s *session) authorize(ctx context.Context, req kmsg.Request) (refusal kmsg
 		return nil, err
 	case !isAllowed:
 		return refuse(req, fmt.Sprintf("%s needs the right %s.", key.Name(), rights[key])), nil
-	case key == kmsg.AddRaftVoter || key == kmsg.RemoveRaftVoter: // the audit line needs the tool's principal
+	case key == kmsg.AddRaftVoter || key == kmsg.RemoveRaftVoter: // these requests go into the audit log, which needs the tool's principal
 		principal, err := access.Principal(s.broker)
 		s.caller.Principal = cmp.Or(principal, s.caller.Principal)
 		return nil, err

@@ -24,8 +24,8 @@ type Options struct {
 	MaxResponse   int32         // bytes
 	ClientID      *string       // nil: "kcoord"
 
-	// ExplainHead gets the first eight bytes of the response and the error of that read. Its result replaces that error. It may
-	// be nil.
+	// ExplainHead may be nil. If set, it is called after the read of the response's first eight bytes, with those bytes and the
+	// read's error. The error that it returns replaces the read's error.
 	ExplainHead func(head []byte, err error) error
 }
 

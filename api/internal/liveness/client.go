@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// If kcoord's own host loses its network, brokers and clients go silent together. If kcoord closed the connections, a client
-// would notice only when its next request fails, and that ends some applications. So the connections of an idle client stay open
-// through the outage, as they do at a broker.
+// If kcoord's own host loses its network, brokers and clients go silent together. kcoord should not close their connections then.
+// An idle client would notice the close only when its next request fails, and some applications exit on such a failure. So kcoord
+// keeps the connections of an idle client open through the outage, as a broker does.
 
 // maxProbedSilence is the longest time for which a running host stays silent while it gets the probes of keepAlive.
 const maxProbedSilence = 5 * time.Second

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// A host that has vanished sends no reset. But the kernel of a running host acknowledges packets, even if the broker is
-// paused or reads nothing because of a quota. So only missing acknowledgements end a connection. TCP_USER_TIMEOUT cannot
-// do this, because it also ends connections whose peer acknowledges each probe of its full window.
+// A host that has vanished sends no reset. But the kernel of a running host acknowledges packets, even if the broker is paused or
+// reads nothing because of a quota. So this package closes a connection only if acknowledgements are missing. TCP_USER_TIMEOUT is
+// no substitute: it also ends a connection whose peer has a full receive window, although that peer acknowledges each probe.
 
 const (
 	// maxSilence is how long a peer may stay silent while an acknowledgement is due.
 	maxSilence = 10 * time.Second
-	// recheck is the time between the last two checks before a silent connection is closed. It is part of maxSilence, and gives
-	// the peer time to acknowledge a packet that was sent just before.
+	// recheck is the time between the last two checks before a silent connection is closed. This pause lets the peer acknowledge
+	// a packet that was sent just before the first of these checks. It counts toward maxSilence.
 	recheck = time.Second
-	// suspicion is how long the peer may be silent before kcoord also sends probes to the client whose requests the connection
-	// carries. The rest of maxSilence leaves time for three probes, because a single one may be lost.
+	// suspicion is how long the peer may be silent before kcoord also probes the Kafka client that uses this connection. It is
+	// three seconds less than maxSilence. That leaves time for three probes, because a single probe may be lost.
 	suspicion = maxSilence - 3*time.Second
 )
 
@@ -67,8 +67,8 @@ func (c *watchedSocket) Close() error {
 	c.watch.timer.Load().Stop()
 	c.client.Store(nil) // the runtime may keep a stopped timer until it is due, and the timer refers to c
 
-	// Linux drops a closed socket as soon as its retransmission backoff reaches the limit. CloseWhenSilent has lowered that
-	// limit, so restore it. Otherwise a throttling broker would have less time to read the last requests.
+	// Linux drops a closed socket as soon as the pause between its retransmissions reaches a maximum. CloseWhenSilent has lowered
+	// that maximum, so restore it. Otherwise a throttling broker would have less time to read the last requests.
 	c.restoreBackoff()
 	return c.TCPConn.Close()
 }
@@ -108,8 +108,8 @@ func (w *silenceWatch) checkAfter(delay time.Duration, wasAckDue bool) {
 	})
 }
 
-// awaitClient keeps a silent connection open as long as its client is unreachable too. Once the client is back, the peer gets
-// another maxSilence to answer.
+// awaitClient keeps the connection to a silent broker open as long as the Kafka client that uses it is unreachable too. Once the
+// client is back, the broker gets another maxSilence to answer.
 func (w *silenceWatch) awaitClient() {
 	if w.isClientAway() {
 		w.after(recheck, w.awaitClient)

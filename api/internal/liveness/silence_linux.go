@@ -32,10 +32,11 @@ func silenceIn(info *unix.TCPInfo) silence {
 		return silence{}
 	}
 	if info.Retransmits >= maxRetransmits && info.Snd_wnd > 0 {
-		// The peer's receive window is open, but our packets do not reach it. If packets are lost only in that direction, the
-		// peer's own retransmissions still arrive. So only new data from the peer ends the silence here.
+		// The peer's receive window is open, but our packets do not reach the peer. Packets may be lost in that direction only,
+		// so the peer's own retransmissions may still arrive. They must not count as an answer, so measure the silence from the
+		// peer's last new data.
 		//
-		// Before Linux 6.15, maxRetransmits retransmissions take 13 s. Before 5.4, the kernel does not report the window.
+		// Before Linux 6.15, it takes 13 s to reach maxRetransmits. Before Linux 5.4, the kernel does not report the window.
 		return silence{length: time.Duration(info.Last_data_recv) * time.Millisecond, isAckDue: true}
 	}
 	// Unacked > 0 alone does not prove that the peer is silent. A peer that has shrunk its window answers retransmissions, but

@@ -45,8 +45,8 @@ func (c *Cache) denies(f Freshness, r Right, name string) bool {
 	return ok && !d.isAllowed && f.Now.Sub(d.asked) < f.DenyFor
 }
 
-// Denied returns the names on which the client lacks a right. It asks the broker about names without a valid decision.
-// After an error, these names count as denied.
+// Denied returns the names on which the client lacks a right. If the cache has no valid decision for some names, Denied asks the
+// broker about them. If that fails, it returns them as denied, together with the error.
 func (c *Cache) Denied(b Broker, f Freshness, r Right, names []string) (map[string]bool, error) {
 	denied := map[string]bool{}
 	var unknown []string

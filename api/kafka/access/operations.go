@@ -34,7 +34,8 @@ func GroupOperations(b Broker, groups []string, wait func() bool) (map[string]Op
 	return found, nil
 }
 
-// addOperations adds the groups that the broker describes. It reports whether the broker is still loading others.
+// addOperations sends a DescribeGroups, and stores the authorized operations of each described group in found. It reports whether
+// the broker is still loading some of the groups.
 func addOperations(b Broker, groups []string, found map[string]Operations) (isLoading bool, err error) {
 	// Version 5 is the last one that describes an unknown group without an error.
 	resp, err := send[*kmsg.DescribeGroupsResponse](b, &kmsg.DescribeGroupsRequest{Version: 5, Groups: groups, IncludeAuthorizedOperations: true})
@@ -58,13 +59,14 @@ func startCoordinator(b Broker, group string) (isStarting bool, err error) {
 	return err == nil && resp.ErrorCode == kerr.CoordinatorNotAvailable.Code, err
 }
 
-// manyGroups is the threshold for checking the rights on groups together. For at least this many groups, kcoord first sends one
-// DescribeGroups for all of them. For fewer groups, it directly sends a test request for each group.
+// manyGroups is the number of groups from which kcoord first tries to learn a client's rights on all of them with one
+// DescribeGroups. For fewer groups, kcoord skips that request, and tests the right on each group separately.
 const manyGroups = 4
 
-// grantsByOperations returns an ask function for a probe. For at least manyGroups groups, the function sends one DescribeGroups,
-// and grants the right on each group whose authorized operations include the given one. It leaves all other groups undecided for
-// the next probe. The broker logs the denials of that next probe, as it would for the client's own request.
+// grantsByOperations returns a function that tries to confirm a right on many groups with one DescribeGroups. The function does
+// nothing for fewer than manyGroups groups. It grants the right on each group whose authorized operations include the given one.
+// It leaves all other groups undecided, so that the next test request checks them. The broker logs the denials of that test
+// request, as it would for the client's own request.
 func grantsByOperations(operation kmsg.ACLOperation) func(Broker, []string, codes) error {
 	return func(b Broker, groups []string, got codes) error {
 		if len(groups) < manyGroups {

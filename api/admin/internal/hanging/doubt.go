@@ -15,8 +15,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// SearchDoubts updates the stored list of transactions in doubt. It adds the hanging transactions of the producers that kcoord
-// has forgotten because its log was restored. An error means that the list may be incomplete.
+// SearchDoubts updates the stored list of transactions in doubt. These are open transactions whose decision may have been lost
+// when kcoord's log was restored. SearchDoubts adds the hanging transactions of the producers that kcoord has forgotten in the
+// restore. An error means that the list may be incomplete.
 func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) error {
 	search, err := doubts.SearchDoubts(ctx)
 	if err != nil {
@@ -41,8 +42,8 @@ func (f *Finder) SearchDoubts(ctx context.Context, doubts coordinator.Doubts) er
 	}
 	confirmed := map[txn.ProducerID]coordinator.InDoubt{}
 	for _, h := range found {
-		// Skip the producers that the broker coordinates, because they may still be running. If an operator ended such a
-		// producer's transaction as one in doubt, the markers would fence the producer forever.
+		// Skip the producers whose coordinator is the broker, because they may still be running. If kcoord listed their
+		// transactions as in doubt, an operator might end one. The markers would then fence its producer forever.
 		p := txn.Producer{ID: txn.ProducerID(h.ProducerID), Epoch: txn.Epoch(h.ProducerEpoch)}
 		if suspect, is := search.Suspects[p.ID]; is && !h.IsAtBroker {
 			topics := confirmed[p.ID].Topics.With(txn.Topics{{Name: txn.NameInTxn(h.Topic), Partitions: []int32{h.Partition}}})

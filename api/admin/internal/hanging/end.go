@@ -19,9 +19,10 @@ type Plan struct {
 	Start     int64 // its first offset
 }
 
-// End ends a hanging transaction with a marker, like Kafka's tool kafka-transactions. The marker must not end the producer's next
-// transaction instead. So End pauses the producer while it writes the marker, and fences it if the write fails but the marker may
-// still arrive. It can do both only if kcoord knows the producer's transactional id.
+// End ends a hanging transaction with a marker, like Kafka's tool kafka-transactions. If the producer began a new transaction
+// meanwhile, the marker could end that one by mistake. So End pauses the producer during the write. If the write fails but the
+// marker may still arrive, End also fences the producer. Both precautions require that kcoord knows the producer's transactional
+// id.
 func (f *Finder) End(ctx context.Context, plan Plan, commit bool) error {
 	h, err := f.planned(ctx, plan)
 	if err != nil {

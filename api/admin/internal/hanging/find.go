@@ -31,8 +31,9 @@ type Finder struct {
 type Txn struct {
 	kadm.DescribedProducer
 	TransactionalID string // empty if kcoord does not know the producer
-	// MayBeCommit is true if kcoord's log was restored from a backup, and the restored log had a committed transaction for this
-	// partition. The partition's open records belong either to that transaction or to a later one.
+	// MayBeCommit is true if the open records may belong to a committed transaction. This happens if kcoord's log was restored
+	// from a backup that has a committed transaction for this partition. The open records then belong either to that transaction
+	// or to a later one.
 	MayBeCommit bool
 	// IsAtBroker is true if the producer id belongs to a transactional id that the broker coordinates.
 	IsAtBroker bool
@@ -56,7 +57,7 @@ func (f *Finder) Find(ctx context.Context, partitions inspect.Selection) ([]Txn,
 		return nil, failed, nil
 	}
 	ids, err := f.removeKnown(ctx, open)
-	mayBeCommit := f.removeDue(open) // must follow removeKnown, because a marker becomes due before its transaction completes
+	mayBeCommit := f.removeDue(open) // call removeKnown first: a marker becomes due before its transaction completes, so one of the two calls sees the transaction
 	var isAtBroker map[int64]bool
 	if err == nil && len(open) > 0 {
 		isAtBroker, err = f.removeBrokers(ctx, open)
@@ -157,9 +158,9 @@ func (f *Finder) removeKnown(ctx context.Context, open map[topicinfo.OpenTxn]kad
 	return ids, nil
 }
 
-// removeDue removes a transaction from the map open if kcoord is about to write its marker. For example, kcoord may have stored
-// the marker while the partition was missing, and the partition has now returned. The result has the value of Txn.MayBeCommit for
-// each remaining transaction.
+// removeDue removes a transaction from the map open if kcoord is about to write its marker. For example, kcoord keeps a marker
+// while its partition is missing, and writes it when the partition returns. The result has the value of Txn.MayBeCommit for each
+// remaining transaction.
 func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) map[topicinfo.OpenTxn]bool {
 	node := f.Inspector.Node()
 	if node == nil {
@@ -176,9 +177,9 @@ func (f *Finder) removeDue(open map[topicinfo.OpenTxn]kadm.DescribedProducer) ma
 	return commits
 }
 
-// removeBrokers removes a transaction from the map open if the broker's own coordinator will end it. This applies even if kcoord
-// owns the transactional id, because a producer that bypasses kcoord can commit at the broker. The result has the producer ids
-// that the broker's coordinator knows.
+// removeBrokers removes a transaction from the map open if the broker's own coordinator will end it. It does so even if kcoord
+// owns the transactional id, because a producer can bypass kcoord and commit directly at the broker. removeBrokers returns the
+// producer ids that the broker's coordinator knows.
 func (f *Finder) removeBrokers(ctx context.Context, open map[topicinfo.OpenTxn]kadm.DescribedProducer) (map[int64]bool, error) {
 	described, err := f.Broker.DescribeTxns(ctx)
 	if err != nil {

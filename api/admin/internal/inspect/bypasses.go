@@ -20,8 +20,8 @@ import (
 // A producer bypasses kcoord if it uses one of kcoord's transactional ids at the broker's own coordinator. Only a transaction
 // there proves a bypass, because kcoord itself initializes an id at the broker when it changes the id's owner.
 
-// bypassShownFor is how long a finished transaction at the broker is reported as a bypass of kcoord, counted from the
-// transaction's start.
+// bypassShownFor applies when a producer has bypassed kcoord and run a transaction directly at the broker. Once that transaction
+// has finished, kcoord reports it only until this much time has passed since its start.
 const bypassShownFor = 10 * time.Minute
 
 // BypassedAmong is like FindBypasses, but cheaper for many transactional ids. If it returns an error, the result may be
@@ -48,8 +48,9 @@ func (in *Inspector) BypassedAmong(ctx context.Context, own []ListedTxn) (map[st
 	return found, cmp.Or(topicinfo.Explain(err), describeErr)
 }
 
-// FindBypasses finds the transactional ids whose producers bypass kcoord, and returns the evidence for each. It asks all brokers,
-// because FindCoordinator would create __transaction_state.
+// FindBypasses finds the transactional ids whose producers bypass kcoord, and returns the evidence for each. It asks all brokers
+// instead of looking up the coordinator of each id, because a FindCoordinator request would make Kafka create
+// __transaction_state.
 func (in *Inspector) FindBypasses(ctx context.Context, ids []string) (found map[string]string, failure error) {
 	found = map[string]string{}
 	for some := range slices.Chunk(ids, 2000) {
@@ -68,7 +69,8 @@ func (in *Inspector) FindBypasses(ctx context.Context, ids []string) (found map[
 	return found, failure
 }
 
-// bypassOf looks in one broker's answer for a transaction that bypassed kcoord. It describes that transaction, or returns "".
+// bypassOf checks one broker's description of a transactional id that kcoord owns. If a producer has bypassed kcoord and begun a
+// transaction directly at that broker, bypassOf returns a message that says so. Otherwise it returns "".
 func (in *Inspector) bypassOf(t kmsg.DescribeTransactionsResponseTransactionState) (string, error) {
 	started := time.UnixMilli(t.StartTimestamp)
 	switch err := kerr.ErrorForCode(t.ErrorCode); {

@@ -19,7 +19,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Group is a group of either owner.
+// Group describes a group that kcoord or the broker coordinates.
 type Group struct {
 	ID, Type string
 	cluster.Membership

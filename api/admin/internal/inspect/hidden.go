@@ -17,13 +17,14 @@ import (
 // The broker leaves groups, transactional ids and offsets out of its answers if kcoord's account may not describe them. It
 // reports no error.
 
-// checkNoHiddenGroups fails if the broker has omitted watched groups from its list because kcoord's account may not describe
-// them. The pattern may be nil.
+// checkNoHiddenGroups fails if the broker has omitted groups from its list because kcoord's account may not describe them. It
+// finds such groups by comparing the list with the data of the watcher, which follows the broker's groups. If pattern is not nil,
+// it looks only for groups that match.
 func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers, listed []*cluster.Group, pattern *regexp.Regexp) error {
 	if !IsWatching(in.Node()) {
 		return nil
 	}
-	if s := in.Node().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // a polling watcher checks for itself whether ACLs cause an empty list
+	if s := in.Node().Watcher().Status(); len(listed) == 0 && s.Sampled != nil { // if the watcher polls the brokers, it has already checked whether ACLs cause an empty list
 		return s.Problem
 	}
 	isListed := make(map[string]bool, len(listed))
@@ -40,8 +41,8 @@ func (in *Inspector) checkNoHiddenGroups(ctx context.Context, b cluster.Brokers,
 	return fmt.Errorf("kcoord's account may not describe some groups, such as %q: give it the right Describe on all groups", id)
 }
 
-// CheckNoHiddenOffsets marks a group as failed if an ACL hides all its offsets from kcoord's account. It can tell, because the
-// watcher still sees these offsets in __consumer_offsets.
+// CheckNoHiddenOffsets marks a group as failed if an ACL hides all its offsets from kcoord's account. The broker then reports no
+// offsets. But kcoord also reads __consumer_offsets directly, and still sees the offsets there.
 func (in *Inspector) CheckNoHiddenOffsets(ctx context.Context, g *Group) {
 	b := in.Brokers()
 	if b == nil || !g.IsAtBroker || g.Code != 0 || len(g.Offsets) > 0 || !IsWatching(in.Node()) {
@@ -76,7 +77,8 @@ var ErrHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional i
 // returns ErrHiddenTxns. The test is needed because the broker silently omits from its lists the ids that the account may not
 // describe.
 func CheckNoHiddenTxns(ctx context.Context, b cluster.Brokers) error {
-	// Ask any broker, because each one checks the right. FindCoordinator would create __transaction_state.
+	// Any broker can answer, because each one checks the right. Do not look up the id's coordinator, because a FindCoordinator
+	// request would make Kafka create __transaction_state.
 	id := rand.Text() + "-kcoord-check"
 	found, err := cluster.LookUp(ctx, cluster.Broker(b, cluster.AnyBroker), entity.Txn, []string{id})
 	if found[id].IsDenied() {

@@ -55,7 +55,8 @@ func Around(at time.Time, q history.Query) []history.Query {
 	return []history.Query{before, since}
 }
 
-// ListPatience is how long a list of events waits for the brokers. The history must stay readable while they are down.
+// ListPatience is how long a request that lists the history's events waits for the brokers. It is short, because the history must
+// stay readable while the brokers are down.
 const ListPatience = time.Second
 
 // Events returns the events of a group as users see them.
@@ -77,8 +78,8 @@ func (in *Inspector) Events(ctx context.Context, topics LogRanges, id string, q 
 	return history.InOrder(append(others, events...)), warnings, err
 }
 
-// JudgedEvents returns all events that concern the offsets of a group, except the periodic samples. If there are too many, it
-// prefers the events up to the time until, which may be zero.
+// JudgedEvents returns the events that concern a group's offsets, as restore.Judge classifies them. It omits the periodic samples
+// of the offsets. If there are too many events and the argument until is not zero, it prefers the events up to that time.
 func (in *Inspector) JudgedEvents(ctx context.Context, brokers LogRanges, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
 	if n := in.Node(); n != nil && in.CheckCommits != nil {
 		ctx, cancel := context.WithTimeout(ctx, patience)

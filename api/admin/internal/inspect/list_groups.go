@@ -56,7 +56,7 @@ func isSelected(filter []string, value string) bool {
 // BrokerGroups is a list of the broker's groups.
 type BrokerGroups struct {
 	Groups  []group.Listed // sorted
-	Deleted []string       // kcoord has deleted these groups, but the broker still has their copies
+	Deleted []string       // groups that kcoord has deleted, but whose copied offsets remain at the broker
 	Err     error          // why the list is incomplete
 }
 
@@ -70,8 +70,9 @@ func (b *BrokerGroups) add(g *cluster.Group, members int) {
 	b.Groups = append(b.Groups, group.Listed{ID: g.Group, State: g.GroupState, Type: g.GroupType, ProtocolType: g.ProtocolType, Members: members})
 }
 
-// ListAtBroker lists the broker's groups. If isForLag is set, it also counts their members, and fills unwatched: the groups that
-// the watcher does not know, each with its offsets.
+// ListAtBroker lists the broker's groups. If isForLag is set, it also counts their members. For that it prefers the data of the
+// watcher, which follows the broker's groups. It reads the remaining groups from the brokers, and returns them with their offsets
+// in unwatched.
 func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag bool) (list BrokerGroups, unwatched []*Group) {
 	b, n := in.Brokers(), in.Node()
 	if b == nil {
@@ -81,13 +82,13 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 	defer cancel()
 	all, err := cluster.ListGroups(listCtx, b)
 	list.Err = topicinfo.Explain(err)
-	if err == nil && isForLag { // other lists are also used for moves, which need rights only on the groups that they move
+	if err == nil && isForLag { // without isForLag, the caller may be moving groups, and then needs rights only on those groups
 		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
-	// Use the watcher's data only if the list is for the lag. Other lists are also used to move groups between kcoord and the
-	// broker, so they need the exact owners. The watcher may be out of date: it may not know yet that kcoord has taken over a
-	// group and deleted it.
+	// The watcher, which follows the broker's groups, may be out of date. It may not know yet that kcoord has taken over a group
+	// and deleted it. So use its data only if isForLag is set. Other callers may use the list to move groups between kcoord and
+	// the broker, so they need the exact owners.
 	if isForLag && IsWatching(n) && n.Watcher().Status().Problem == nil {
 		all = list.addWatched(n, all)
 	}

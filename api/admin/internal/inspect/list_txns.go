@@ -29,8 +29,8 @@ func HasPartition(topics txn.Topics, p entity.TopicPartition) bool {
 	return topics.Has(txn.NameInTxn(p.Topic), p.Number)
 }
 
-// ListTxns returns transactional ids, sorted. It refuses unknown states, because an empty list would look like a
-// cluster without transactions.
+// ListTxns returns transactional ids, sorted. It fails if the filter names an unknown state. Otherwise a typo would give an empty
+// list, which looks like a cluster without transactions.
 func ListTxns(ctx context.Context, c Coordinator, l txn.List) ([]ListedTxn, error) {
 	shards, err := Await(ctx, func(reply func([]txn.Response, error)) { c.EachTxn(l, reply) })
 	if err != nil {

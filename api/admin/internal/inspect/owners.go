@@ -23,9 +23,9 @@ import (
 type AtBrokerError struct {
 	ID         string
 	IsTxn      bool
-	IsWaiting  bool // a take was requested, and the transactional id is still waiting for it
+	IsWaiting  bool // a move of the transactional id to kcoord was requested, and is still pending
 	CannotMove bool // kcoord only watches the broker, and takes over nothing
-	IsEnding   bool // the caller wants to end a transaction; a take cannot help, because it waits for that end
+	IsEnding   bool // the caller wants to end a transaction; moving the id to kcoord cannot help, because the move waits for that end
 }
 
 func (e AtBrokerError) Error() string {
@@ -101,11 +101,11 @@ func (in *Inspector) Moving(kind entity.Kind) map[string]string {
 }
 
 // keepBrokers filters the broker's list of groups or transactional ids. It keeps the entries that match the pattern and that
-// kcoord does not own. The filter is needed because the broker also lists the copies of kcoord's groups, and the transactional
-// ids that kcoord has taken over.
+// kcoord does not own. The broker also lists ids that kcoord owns: groups whose offsets kcoord copies to the broker, and
+// transactional ids that kcoord has taken over.
 //
 // The function isOwn recognizes some of kcoord's ids cheaply. For the remaining ids, keepBrokers looks up the owner. The result
-// otherOwn lists those that turn out to be kcoord's, such as deleted groups whose copy remains at the broker.
+// otherOwn lists those that turn out to be kcoord's, such as deleted groups whose copied offsets remain at the broker.
 func keepBrokers[T any](ctx context.Context, in *Inspector, kind entity.Kind, listed []T, id func(T) string, pattern *regexp.Regexp, isOwn func(string) bool) (kept []T, otherOwn []string, err error) {
 	const perCall = 2000 // each call has a time limit
 	listed = slices.DeleteFunc(listed, func(l T) bool { return isOwn(id(l)) || pattern != nil && !pattern.MatchString(id(l)) })
@@ -130,7 +130,7 @@ func keepBrokers[T any](ctx context.Context, in *Inspector, kind entity.Kind, li
 	return kept, otherOwn, err
 }
 
-// AwaitMirror copies a group's changed offsets to the broker, and waits for the result.
+// AwaitMirror copies a group's changed offsets from kcoord to the broker now, and waits until the copy has succeeded or failed.
 func (in *Inspector) AwaitMirror(ctx context.Context, id string) error {
 	return in.Node().AwaitMirror(ctx, id)
 }

@@ -14,7 +14,7 @@ func IsWatching(n *coordinator.Node) bool {
 	return n != nil && n.Watcher() != nil && n.CheckOwners() == nil
 }
 
-// SyncPatience is how long a request for lag waits until the watcher has read the broker's latest changes.
+// SyncPatience is the longest time that a request for lag waits for kcoord to read the latest changes of the broker's groups.
 const SyncPatience = 300 * time.Millisecond
 
 // SyncWatcher waits until the history has the broker's latest changes of a group. It does nothing for kcoord's groups. n may be nil.
@@ -27,16 +27,17 @@ func SyncWatcher(ctx context.Context, n *coordinator.Node, id string, patience t
 	return n.Watcher().Sync(ctx, id)
 }
 
-// VerifyWatcher waits for the watcher, like SyncWatcher. It also checks the watcher's copies of some groups against their
-// coordinators at the brokers. Call it before planning a change of their offsets. The node must be watching the broker's groups.
+// VerifyWatcher waits until the watcher, which keeps copies of the broker's groups, has read the latest changes. Unlike
+// SyncWatcher, it also checks the copies of the given groups against their coordinators at the brokers. Call it before planning a
+// change of these groups' offsets. The node must be watching the broker's groups.
 func VerifyWatcher(ctx context.Context, n *coordinator.Node, patience time.Duration, ids ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience+time.Second) // the extra second lets the watcher ask again if it finds a difference
+	ctx, cancel := context.WithTimeout(ctx, patience+time.Second) // the extra second lets the watcher ask a coordinator again if its answer differs from the watcher's copy
 	defer cancel()
 	return n.Watcher().Verify(ctx, ids...)
 }
 
-// WatchWarnings waits briefly until the watcher has the broker's latest changes. It returns the reasons why the history may lack
-// some of them. The argument sync is the watcher's method that waits.
+// WatchWarnings returns the reasons why the history may lack changes of the broker's groups. It first calls sync with a short
+// timeout. The function sync must wait until the watcher, which follows these groups, has read their latest changes.
 func WatchWarnings(ctx context.Context, n *coordinator.Node, sync func(context.Context) error) (warnings []string) {
 	if !IsWatching(n) {
 		return nil

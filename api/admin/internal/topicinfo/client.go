@@ -88,7 +88,7 @@ func (c *Client) Metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 	}
 	first := make(chan result, 1)
 	for {
-		go func(req kmsg.MetadataRequest) { // a copy, because the client sets the version
+		go func(req kmsg.MetadataRequest) { // pass a copy of the request, because franz-go sets its version
 			var resp *kmsg.MetadataResponse
 			err := panics.Try(func() (err error) {
 				resp, err = c.raw.RequestCachedMetadata(ctx, &req, 0)

@@ -19,8 +19,9 @@ type sharedResult[T any] struct {
 	callers int
 }
 
-// do adds the topics to the next call of ask, and waits for it. It never joins a call in flight, so the result is fresh. All
-// callers must pass the same function. The result may have more topics, and must not be changed.
+// do calls ask once for the topics of several concurrent callers, and returns the result. It never joins a call that is already
+// in flight, so the result is fresh. All callers must pass the same function as ask. The result may include the topics of other
+// callers, and must not be changed.
 func (s *sharedRequest[T]) do(ctx context.Context, topics []string, ask func(context.Context, []string) (T, error)) (T, error) {
 	r, ok := s.batcher.Do(topics, func(all [][]string) sharedResult[T] {
 		value, err := ask(ctx, slices.Compact(slices.Sorted(slices.Values(slices.Concat(all...)))))

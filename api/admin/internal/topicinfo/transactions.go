@@ -14,9 +14,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// StableOffsets returns the last stable offset of each partition that has an open transaction before the given end offset. The
-// caller must read the ends first, because an end that is read later can exceed the stable offset even without a transaction.
+// StableOffsets returns the last stable offset of each partition in which an open transaction begins before the given end offset.
 // After an error, some partitions may be missing.
+//
+// The caller must read the end offsets before this call. An end offset that is read later can exceed the stable offset even
+// without a transaction.
 func (c *Client) StableOffsets(ctx context.Context, ends map[entity.TopicPartition]int64) (map[entity.TopicPartition]int64, error) {
 	if len(ends) == 0 {
 		return nil, nil
@@ -107,8 +109,8 @@ func hasLostLookup(err error) bool {
 	return ok && slices.ContainsFunc(failed.Errs, func(e kadm.ShardError) bool { return e.Broker.NodeID < 0 && kgo.IsRetryableBrokerErr(e.Err) })
 }
 
-// WriteMarker writes a marker to the partition of a hanging transaction. It sends only one request, because a repeated
-// marker could arrive late.
+// WriteMarker writes a marker to the partition of a hanging transaction. It never retries, because a duplicate marker could
+// arrive late and end the producer's next transaction.
 func (c *Client) WriteMarker(ctx context.Context, h kadm.DescribedProducer, commit bool) (mayArrive bool, err error) {
 	once, err := kadm.NewOptClient(append(slices.Clone(c.raw.Opts()), kgo.RequestRetries(0))...)
 	if err != nil {

@@ -39,7 +39,7 @@ func (n Names) Requests() []kmsg.Request {
 		&kmsg.ListGroupsRequest{},
 		&kmsg.ConsumerGroupHeartbeatRequest{Group: group, MemberID: "m", MemberEpoch: 5, SubscribedTopicNames: topics},
 		&kmsg.ConsumerGroupDescribeRequest{Groups: n.Groups},
-		&kmsg.InitProducerIDRequest{TransactionalID: &id, ProducerID: -1, ProducerEpoch: -1}, // its transaction timeout is 0, which the broker refuses as invalid
+		&kmsg.InitProducerIDRequest{TransactionalID: &id, ProducerID: -1, ProducerEpoch: -1}, // changes nothing, because the broker refuses its transaction timeout of 0
 		&kmsg.AddOffsetsToTxnRequest{TransactionalID: id, Group: group, ProducerID: unknownProducer},
 		&kmsg.EndTxnRequest{TransactionalID: id, ProducerID: unknownProducer},
 		&kmsg.DescribeTransactionsRequest{TransactionalIDs: n.Txns},

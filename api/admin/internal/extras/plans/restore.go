@@ -38,8 +38,8 @@ type restoreFacts struct {
 	startAdvice func(after time.Time) string
 }
 
-// restorePlanner makes the plan of one group. It chooses the targets from the history, collects the risks, and then fits the targets
-// to the broker's topics.
+// restorePlanner makes the plan of one group. It chooses the offsets to restore (the targets) from the history, and collects the
+// risks. It then checks these offsets against the broker's current topics, and adjusts them if necessary.
 type restorePlanner struct {
 	restoreFacts
 	group   string
@@ -114,8 +114,9 @@ func planFromEvents(req *Restore, f restoreFacts) (*RestorePlan, error) {
 	return p.result, nil
 }
 
-// repeatedRecords counts the records that consumers would read again after an undo, because they have consumed them since the
-// reversed change. The records that this change skipped do not count. The count includes markers and compacted records.
+// repeatedRecords counts the records that consumers would read a second time after an undo. These are the records that they have
+// consumed since the change that the undo reverses. Records that this change skipped were never read, so they do not count. The
+// count includes transaction markers and compacted records.
 func repeatedRecords(planned []Change, reversed []history.Change) (n int64) {
 	after := map[entity.TopicPartition]int64{}
 	for _, c := range reversed {
@@ -135,8 +136,8 @@ func repeatedRecords(planned []Change, reversed []history.Change) (n int64) {
 	return n
 }
 
-// warnIfInGap warns if the broker has compacted away the commits just before a change. The plan then has older offsets: the last
-// ones that kcoord has read.
+// warnIfInGap warns if the broker compacted away the commits just before the time at, so that kcoord never read them. The plan
+// then restores older offsets: the last ones that kcoord read before those commits.
 func (p *restorePlanner) warnIfInGap(at time.Time) {
 	isAround := func(e history.Event) bool {
 		return e.Origin() == history.Compaction && e.Since.Before(at) && !e.At.Before(at)
@@ -212,8 +213,9 @@ func (p *restorePlanner) notFound(format string, args ...any) error {
 	return status.Errorf(codes.NotFound, "%s: see `%s`", message, shell.Command("kcoord offsets history %s", p.group))
 }
 
-// undo checks the result of an undo. The argument missing is the error text if the history has no change to undo. The argument
-// advice says how to choose among several changes.
+// undo turns r, the result of searching the history for a change to reverse, into an error or into warnings for the plan. If the
+// history has no such change, the error contains the text in the argument missing. If it has several, the error contains the
+// argument advice, which says how to choose one.
 func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	var addition string
 	if ofStart := p.adviceAfter(r); ofStart != "" {
@@ -262,8 +264,8 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	return nil
 }
 
-// adviceAfter returns a warning if kcoord has restarted since the changes that an undo has found. A restart can hide a later
-// reset from the undo. Without such a restart, adviceAfter returns "".
+// adviceAfter returns a warning if kcoord has restarted since the changes in r, and "" otherwise. An offset reset around a
+// restart can look like an ordinary commit, so the undo may have missed a later reset.
 func (p *restorePlanner) adviceAfter(r restore.Result) string {
 	switch {
 	case p.startAdvice == nil:
@@ -274,8 +276,8 @@ func (p *restorePlanner) adviceAfter(r restore.Result) string {
 	return p.startAdvice(r.Reverses.At)
 }
 
-// withNewMetadata returns the partitions whose offset is still the one that a change has set, but whose metadata has changed
-// since.
+// withNewMetadata compares the given changes with the current offsets. It returns the partitions that still have the offset from
+// their change, but now have different metadata.
 func (p *restorePlanner) withNewMetadata(changes []history.Change) (found []entity.TopicPartition) {
 	for _, c := range changes {
 		tp := entity.PartitionOf(c.Topic, c.Partition)
@@ -317,7 +319,7 @@ func (p *restorePlanner) at(at time.Time, offsets map[entity.TopicPartition]int6
 		return r, errUnconcerned
 	case p.isOneOfMany && !isInHole && restore.IsNewer(p.Events, at):
 		return r, errNewer
-	case isInHole && len(r.Targets) == 0: // without targets, even --force would give no plan
+	case isInHole && len(r.Targets) == 0: // an error, not a risk: there are no offsets to restore, so --force could not help
 		return r, status.Error(codes.FailedPrecondition, hole.String())
 	case isInHole:
 		p.risks = append(p.risks, hole)

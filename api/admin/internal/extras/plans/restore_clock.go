@@ -19,9 +19,9 @@ const maxClockSkew = time.Second
 // latestValidTime returns the latest timestamp that does not count as being in the future. Call it after reading the events.
 func latestValidTime() time.Time { return time.Now().Add(maxClockSkew) }
 
-// earlier converts a time in the request from the caller's clock to kcoord's clock, which may be behind. A time that the caller
-// has copied from kcoord's history would need no conversion. But kcoord cannot tell where the time came from, so it uses the
-// converted time, which is the earlier of the two.
+// earlier converts a time in the request from the caller's clock to kcoord's clock, which may be behind. The result is never
+// later than t. If the caller has copied t from kcoord's history, t needs no conversion. But this method cannot tell where t came
+// from, so it converts such a time too.
 func (req *Restore) earlier(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
@@ -74,9 +74,10 @@ func (p *restorePlanner) checkIsLatest(chosen *history.Event) {
 	})
 }
 
-// isOrderKnown reports whether every event that happened after the chosen one is certain to sort after it. The order is uncertain
-// in two cases. First, the log does not say whether an event of kcoord came before or after an event of the broker. Second, the
-// watcher forgets the time of a group's latest event when the group is deleted.
+// isOrderKnown reports whether every event that happened after the chosen one is certain to sort after it. Two things can make
+// the order uncertain. First, the log does not say whether an event at kcoord came before or after an event at the broker.
+// Second, kcoord forgets the time of a group's latest event when the broker deletes the group, although a new group may get the
+// same id.
 func (p *restorePlanner) isOrderKnown(chosen *history.Event) bool {
 	count := map[history.Kind]int{}
 	for _, e := range p.Events {
@@ -111,7 +112,7 @@ func (p *restorePlanner) disorderAt(at time.Time, targets map[entity.TopicPartit
 // mayBeFromLater reports whether an offset to restore may have been committed after the requested time. That can happen if its
 // timestamp comes from a clock that was behind.
 func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
-	lastEntry := map[entity.TopicPartition]time.Time{} // the time of each partition's last change before at; unlike Target.KnownAt, later events do not affect it
+	lastEntry := map[entity.TopicPartition]time.Time{} // the time of each partition's last change before at; Target.KnownAt does not fit, because later events affect it
 	for _, e := range p.Events {
 		if e.At.Before(at) {
 			for _, c := range e.Changes {
@@ -129,9 +130,11 @@ func (p *restorePlanner) mayBeFromLater(at time.Time, targets map[entity.TopicPa
 	return false
 }
 
-// isAheadOfCurrent reports whether an offset to restore is higher than the current offset, although the partition has had no
-// event since the time at. That reveals a wrong timestamp. The offset has moved back, and the history writes an event for each
-// such move. So the move must have happened before at, and the offset to restore must be older than its timestamp says.
+// isAheadOfCurrent detects a wrong timestamp. It reports whether an offset to restore is higher than the current offset, although
+// the partition has had no event since the time at.
+//
+// In that case the offset has moved back. The history has an event for each backward move, so this move must have happened before
+// at. The offset to restore is then older than its timestamp says.
 func (p *restorePlanner) isAheadOfCurrent(at time.Time, targets map[entity.TopicPartition]restore.Target) bool {
 	unchanged := maps.Clone(targets)
 	for _, e := range p.Events {

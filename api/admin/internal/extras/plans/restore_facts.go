@@ -22,7 +22,7 @@ import (
 // Moment says which earlier offsets a Restore brings back.
 type Moment int
 
-// The moments.
+// The points in time to which a Restore can go back.
 const (
 	BeforeLatestChange Moment = iota + 1
 	BeforeChange              // before the change that happened at Restore.Time
@@ -80,7 +80,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	f := restoreFacts{Committed: g.Offsets, IsOff: pl.Inspector.IsHistoryOff(), Topics: func(names []string) (map[string]restoreTopic, error) { return pl.topics(ctx, names) }}
 	n := pl.Inspector.Node()
 	f.IsWatching = inspect.IsWatching(n)
-	patience := inspect.ListPatience // a short wait, because only a group of the broker needs the broker's log; one that was deleted in kcoord does not
+	patience := inspect.ListPatience // wait only briefly for the broker's log: a group that kcoord owns or has deleted does not need it
 	if g.IsAtBroker {
 		patience = planPatience
 	}
@@ -124,18 +124,18 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.readGroup(ctx, id, mayAskBroker)
 	isMissingAtBroker := err == nil && g.IsAtBroker && g.IsMissing()
-	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // ask for the owner again: the setting broker.groups may just have changed
+	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // look up the group's owner again, because the setting broker.groups may just have changed
 		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
 		g, err = pl.readGroup(ctx, id, mayAskBroker)
 	}
-	if inspect.IsAtBroker(err) { // the error advises a take, which is impossible for a deleted group
+	if inspect.IsAtBroker(err) { // the error advises moving the group to kcoord, which is impossible for a deleted group
 		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and run kcoord config reload for each node", err)
 	}
 	return g, err
 }
 
-// isLatestEventFromBroker reports whether the latest event in a group's history comes from the watcher. If so, the broker was the
-// group's last known owner. Periodic samples of the offsets do not count, because they have no source.
+// isLatestEventFromBroker reports whether the latest event in a group's history happened at the broker. If so, the broker was the
+// group's last known owner. It skips the periodic samples of the offsets, because they do not say who owned the group.
 func isLatestEventFromBroker(events []history.Event) bool {
 	for _, e := range slices.Backward(events) {
 		if e.Kind != history.Progress {

@@ -175,8 +175,8 @@ func (pl *Planner) knownGroups(ctx context.Context, req *RestoreMany, report fun
 	return ids, nil
 }
 
-// verifyAll returns the selected groups that the broker owns. It first checks the watcher's copy of each group against the
-// group's coordinator.
+// verifyAll returns the selected groups that the broker owns. kcoord's watcher keeps a copy of each such group. Before verifyAll
+// returns, it checks each copy against the group's coordinator at the brokers.
 func verifyAll(ctx context.Context, n *coordinator.Node, req *RestoreMany, report func(Report) error) ([]string, error) {
 	const groupsPerCall = 1000
 	syncCtx, cancel := context.WithTimeout(ctx, planPatience)
@@ -211,8 +211,8 @@ var (
 	errUnchanged   = errors.New("the group needs no change")
 )
 
-// planOne makes the plan for one of many groups. It also adds the warnings of Check, which saves the client a call for each
-// group.
+// planOne makes the plan for one of many groups. The plan includes the warnings that Check would give, so the client need not
+// call Check for each group.
 func (pl *Planner) planOne(ctx context.Context, req Restore, id string, chosen chosenChanges) GroupPlan {
 	req.Group, req.isOneOfMany, req.chosen = id, true, chosen
 	if req.Moment != AtTime {

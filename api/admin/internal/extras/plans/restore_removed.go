@@ -33,8 +33,8 @@ func planRestore(req *Restore, f restoreFacts) (*RestorePlan, error) {
 		return plan, err
 	}
 
-	// The history has nothing else to undo, so the operator must mean the removed offsets. With --force, the plan restores them
-	// to the topic that has the same name now, whatever its topic id.
+	// The history has nothing else to undo. So the operator must mean the offsets that kcoord removed when their topic seemed
+	// deleted. With --force, the plan restores them to the current topic of the same name, whatever its topic id.
 	f.Events = withReversibleRemovals(r.events, func(c history.Change) bool {
 		_, exists := r.topics[c.Topic]
 		return exists
@@ -96,8 +96,8 @@ func findRemovals(events []history.Event, lookUp func([]string) (map[string]rest
 	return r, nil
 }
 
-// withSameTopicsReversible returns the group's events, changed so that an undo can bring back the removed offsets of each topic
-// that now exists with the same topic id.
+// withSameTopicsReversible returns the group's events, changed so that an undo can bring back some offsets that kcoord has
+// removed. These are the offsets of topics that seemed deleted, but now exist with the same topic id.
 func (r removals) withSameTopicsReversible() []history.Event {
 	if len(r.topics) == 0 {
 		return r.events
@@ -107,14 +107,14 @@ func (r removals) withSameTopicsReversible() []history.Event {
 	})
 }
 
-// deniedRemoval says when kcoord removed a group's offsets of a topic that its account may not describe.
+// deniedRemoval says when kcoord removed a group's offsets of a topic. The topic is one that kcoord's account may not describe.
 type deniedRemoval struct {
 	group, topic string
 	at           time.Time
 }
 
-// deniedOf finds the topics whose offsets kcoord has removed from a group, and that kcoord's account may not describe. It
-// considers only the removals within the request's time range and partitions.
+// deniedOf lists the times at which kcoord removed a group's offsets of a topic in r.denied. kcoord's account may not describe
+// these topics. deniedOf considers only the removals within the request's time range and partitions.
 func (r removals) deniedOf(group string, req *RestoreMany) (found []deniedRemoval) {
 	times := history.Query{Since: req.since(), Until: req.Until}
 	for _, e := range r.events {
@@ -182,8 +182,9 @@ func withoutReturned(events []history.Event) (rest []history.Event, removed []st
 	return rest, slices.Sorted(maps.Keys(names))
 }
 
-// withReversibleRemovals lets an undo bring back some offsets that kcoord has removed for a deleted topic. It splits each removal
-// event: the changes that isReversible selects go into a separate event, which an undo can reverse.
+// withReversibleRemovals returns the events, changed so that an undo can bring back some of the offsets that kcoord removed when
+// their topic seemed deleted. It splits each event that records such a removal. The changes that isReversible selects go into a
+// separate event, which an undo can reverse.
 func withReversibleRemovals(events []history.Event, isReversible func(history.Change) bool) (all []history.Event) {
 	for _, e := range events {
 		if isRemoval(&e) && slices.ContainsFunc(e.Changes, isReversible) {

@@ -69,8 +69,9 @@ func (p *restorePlanner) holeAt(at time.Time) (_ risk, isInHole bool) {
 	return risk{cause, advice}, true
 }
 
-// checkIdentities adds the risks of topics that may have been created again. If a topic was certainly created again, its targets
-// keep only their offsets, because their leader epoch and metadata describe the records of the old topic.
+// checkIdentities adds a risk for the topics that may have been deleted and recreated. If a topic was certainly recreated,
+// checkIdentities clears the leader epoch and metadata in its targets, because they describe the records of the old topic. The
+// offsets stay.
 func (p *restorePlanner) checkIdentities(targets map[entity.TopicPartition]restore.Target) {
 	identities := restore.Identities(p.Events, targets, offsetsByPartition(p.Committed), func(topic string) [16]byte { return p.topics[topic].ID })
 	byTopic := map[string]restore.Identity{}

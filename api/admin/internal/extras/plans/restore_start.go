@@ -13,16 +13,18 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// After a restart, kcoord does not know who has been committing. So a small forward reset around the restart can look like a
-// consumer's commit, and an undo warns of that. The undo knows only the time of the latest restart.
+// After a restart, kcoord does not know which clients have been committing. So it can mistake a small forward reset around the
+// restart for a consumer's commit. The plan of an undo warns of this, but only for the latest restart, because the times of
+// earlier restarts are not known.
 
 func describeStart(start time.Time) string {
 	return fmt.Sprintf("kcoord can miss a small forward reset within %.0f minutes of each start or election, and the latest one was at %s",
 		history.MaxStartPause.Minutes(), inspect.FormatEventTime(start))
 }
 
-// startAdvice warns that the history may lack a reset of the group's offsets, because a reset around kcoord's latest restart can
-// look like an ordinary commit. It returns "" if no such reset is possible later than the argument after.
+// startAdvice returns a warning that the history may lack a reset of the group's offsets. A reset around kcoord's latest restart
+// can look like an ordinary commit. The argument after limits the warning to resets later than that time. If no such reset is
+// possible, startAdvice returns "".
 func (pl *Planner) startAdvice(ctx context.Context, req *Restore, g *inspect.Group, after time.Time) string {
 	n := pl.Inspector.Node()
 	if n == nil || !n.HasHistory() || g.IsAtBroker || req.isOneOfMany || req.Moment != BeforeLatestChange {

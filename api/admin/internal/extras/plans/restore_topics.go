@@ -38,7 +38,7 @@ func plannedTopicID(id [16]byte) *string {
 
 // fitToTopics checks the offsets to restore against the broker's current topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
-	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // a refused commit names its partitions, so a jump past it needs no search for others
+	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // a jump may also affect other partitions; the exception is a jump past a refused commit, because that commit names all of them
 	partitions := slices.Collect(maps.Keys(r.Targets))
 	if isJump {
 		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))
@@ -92,7 +92,8 @@ func (p *restorePlanner) neverCommitted(targets map[entity.TopicPartition]restor
 	return found
 }
 
-// siblingsOf returns the other selected partitions of the topics in changes: those that have neither a change nor a target.
+// siblingsOf returns the selected partitions that belong to a topic in changes, but appear neither in changes nor in targets. It
+// considers only partitions with a committed offset.
 func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Target, changes []history.Change) (siblings []entity.TopicPartition) {
 	changed := partitionSet{}
 	for _, c := range changes {
@@ -107,7 +108,7 @@ func (p *restorePlanner) siblingsOf(targets map[entity.TopicPartition]restore.Ta
 	return siblings
 }
 
-// addChanges checks the targets against the broker's topics, and adds them to the plan.
+// addChanges checks the offsets to restore against the broker's topics, and adds the resulting changes to the plan.
 func (p *restorePlanner) addChanges(targets map[entity.TopicPartition]restore.Target) error {
 	partitions := slices.SortedFunc(maps.Keys(targets), entity.TopicPartition.Compare)
 	var missing, usable, before, withoutMetadata, after, deleted, started, unchecked, startless []entity.TopicPartition
@@ -186,9 +187,9 @@ func restoresOnlyMetadata(t restore.Target, now *cluster.Offset) bool {
 	return now != nil && now.Offset == t.Offset && t.Metadata != "" && t.Metadata != now.Metadata
 }
 
-// setPosition sets the new offset, leader epoch and metadata of a change from the target t. If t comes from a periodic sample,
-// its metadata may be missing or out of date. So if such a target equals the current offset, the change keeps the current epoch
-// and metadata. The exception is a sample with metadata when the current offset has none.
+// setPosition copies the offset, leader epoch and metadata to restore from t into c. If t comes from a periodic sample of the
+// group's offsets, its metadata may be missing or out of date. So if a sample has the current offset, c keeps the current epoch
+// and metadata. But if the sample has metadata and the current offset has none, c gets the sample's values.
 func setPosition(c *Change, t restore.Target, now *cluster.Offset) {
 	if t.IsSample && now != nil && now.Offset == t.Offset && (t.Metadata == "" || now.Metadata != "") {
 		t.LeaderEpoch, t.Metadata = now.LeaderEpoch, now.Metadata

@@ -18,11 +18,11 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// chosenChanges are the changes of one group that an undo of many groups reverses.
+// chosenChanges is one group's part of an undo of many groups: the changes to reverse in that group.
 type chosenChanges struct {
 	times []time.Time // for each change, the time of its first request
-	// isDoubtful means that one of these changes may be a consumer's ordinary commit, and that no other change in its batch (see
-	// restore.Batches) is more certain.
+	// isDoubtful means that one of these changes may be a consumer's ordinary commit, and so may all other changes in its batch.
+	// A batch consists of changes that follow each other closely: see restore.Batches.
 	isDoubtful bool
 }
 
@@ -95,7 +95,7 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 // manyHistories has what an undo of many groups needs from the histories of all groups.
 type manyHistories struct {
 	changes []restore.GroupChange
-	gapEnds map[string]time.Time // the end of the latest gap of each selected group that has one
+	gapEnds map[string]time.Time // by selected group: when the latest period that its history does not cover has ended
 	denied  []deniedRemoval
 	clock   restore.Clock // gets only the events of the selected groups
 }
@@ -140,8 +140,8 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 	return h, nil
 }
 
-// addTimes passes a group's events to h.clock. It also records in h.gapEnds when the latest gap in the group's history has ended.
-// It ignores gaps that begin after the time until, unless that time is zero.
+// addTimes passes a group's events to h.clock. It also records in h.gapEnds the end of the latest gap, which is a period that the
+// group's history does not cover. If the argument until is not zero, addTimes ignores gaps that begin after that time.
 func (h *manyHistories) addTimes(id string, events []history.Event, until time.Time) {
 	h.clock.Now = latestValidTime()
 	h.clock.Add(events)
