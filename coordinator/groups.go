@@ -86,9 +86,9 @@ func (n *Node) groupEffect(e group.Effect) {
 	}
 }
 
-// Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns. It must not
-// block. Group waits while the group is being loaded, while kcoord asks the broker whether it has the group, and while a change
-// of the group's owner holds its requests. If the broker owns the group, reply gets ErrAtBroker.
+// Group sends a request to the shard of its group. reply is called exactly once, possibly before Group returns, and must not
+// block. Group waits while the group is being loaded, while kcoord asks the broker whether the group exists there, and while a
+// move between kcoord and the broker delays the group's requests. If the broker owns the group, reply gets ErrAtBroker.
 func (n *Node) Group(req group.Request, reply func(group.Response, error)) {
 	if err := n.topics.Verify(req); err != nil {
 		reply(nil, err)

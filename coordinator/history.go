@@ -28,8 +28,8 @@ func (n *Node) HistoryStats() HistoryStats { return n.history.Stats() }
 // earlier, until that history expires.
 func (n *Node) HasHistory() bool { return n.o.History.Enabled }
 
-// SampleSpacing returns the usual time between two samples of the given age, for a group that keeps committing. The time is
-// longer if the group's history was trimmed to save space.
+// SampleSpacing returns the usual time between two samples of a group's offsets in the history, for samples of the given age. It
+// assumes that the group keeps committing. The actual time is longer if the group's history was trimmed to save space.
 func (n *Node) SampleSpacing(age time.Duration) time.Duration { return n.history.Spacing(age) }
 
 // GroupHistory returns the durable events of a group, oldest first. It includes all events that were acknowledged before the
@@ -79,7 +79,8 @@ func (n *Node) LogSamples(ctx context.Context, topic string) ([]history.LogSampl
 // groups.
 func (n *Node) HistoryPauses() ([]history.Event, error) { return n.history.Pauses() }
 
-// HistorySetbacks returns the periods in which the history's events may have got timestamps that are too early.
+// HistorySetbacks returns the periods in which the clock may have been behind. Events of these periods may have timestamps that
+// are too early.
 func (n *Node) HistorySetbacks() []history.Setback { return n.calendar.Setbacks() }
 
 // StreamsTopics returns the internal topics of a Kafka Streams application, as far as the history has recorded them. It includes
@@ -100,9 +101,9 @@ func (n *Node) DeletedGroups(ctx context.Context, visit func(id string, e histor
 	})
 }
 
-// ChangedGroups visits the groups that may have events in the time range of a query. Periodic samples do not count as events
-// here. A group may be visited more than once. The cursor is 0, or the result of an earlier call on this node. In the second
-// case, ChangedGroups may skip the groups that have had no events since that call.
+// ChangedGroups visits the groups that may have events in the time range of a query. The periodic samples of a group's offsets do
+// not count as events here. A group may be visited more than once. cursor is 0, or the value next from an earlier call on this
+// node. With such a value, ChangedGroups may skip the groups that have had no events since that call.
 func (n *Node) ChangedGroups(ctx context.Context, q history.Query, cursor int64, visit func(id string)) (next int64, _ error) {
 	return n.history.ChangedGroups(ctx, q, cursor, visit)
 }
@@ -113,9 +114,9 @@ func (n *Node) TxnHistory(ctx context.Context, id string, q history.Query) ([]hi
 	return n.history.Txn(ctx, shard, shard+1, id, q)
 }
 
-// TxnShardHistories returns the shard-wide history of each transaction shard, one shard after the other. This history consists of
-// copies of events of the shard's transactional ids, and is stored under the empty id. The query applies to each shard
-// separately.
+// TxnShardHistories returns the shard-wide history of each transaction shard, one shard after the other. A shard-wide history
+// contains copies of events of the shard's transactional ids. The shard stores it under the empty transactional id. The query
+// applies to each shard separately.
 func (n *Node) TxnShardHistories(ctx context.Context, q history.Query) ([]history.Event, error) {
 	return n.history.Txn(ctx, 0, len(n.txns), "", q)
 }

@@ -33,7 +33,7 @@ type Machine struct {
 
 	memberBytes int  // memory of the members of all groups
 	mustThaw    bool // consumer groups were turned on again, so the next step must call thaw
-	isUnlimited bool // the step's records have no size limit, as for a consumer group or a move
+	isUnlimited bool // lifts the size limit on the current step's records, for example those of a consumer group or of a move to kcoord
 
 	changed      func(id string, isUrgent bool) // see ReportChanges
 	sessionGrace func() time.Duration           // see ShareSessionGrace
@@ -210,14 +210,15 @@ func (m *Machine) end(e *entry, out *output) {
 	m.used(e)
 }
 
-// Shift implements machine.Shifter. Sessions, rebalances and the interval between retention checks measure elapsed
-// time. Retention compares dates, so it does not shift.
+// Shift implements machine.Shifter: it moves timers after the clock has jumped. Sessions, rebalances and the interval between
+// retention checks measure elapsed time, so they move with the clock. The end of an offset's retention time is a date, so it does
+// not move.
 func (m *Machine) Shift(by time.Duration) {
 	by = by.Truncate(time.Millisecond)
 	m.timers.Shift(by)
 	m.consumers.Timers.Shift(by)
 	m.expiry.Jump(by)
-	m.expiry.Shift(min(by, 0)) // only move checks earlier: a wrong date may have set them, and an early check is harmless
+	m.expiry.Shift(min(by, 0)) // never delay the retention checks: a wrong clock may have scheduled them, and an early check is harmless
 }
 
 // NextTimer implements machine.Machine.
@@ -280,13 +281,13 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)
-	case oldKind == kindConsumer && e.kind != oldKind: // urgent too: the mirror's copy is a consumer group, which hinders a downgrade of Kafka
+	case oldKind == kindConsumer && e.kind != oldKind: // urgent too: the group is still a consumer group at the broker, and that hinders a downgrade of Kafka
 		m.report(e, g, wentBack)
 	case rec.Kind == state.KindOffset && rec.Txn.Kind != storage.Pending, rec.Tombstone, e.kind != oldKind:
 		m.report(e, g, advanced)
 	}
 }
 
-// Dump writes the hard state in memory as text. Equal states have equal texts, so tests can compare a live machine with
-// a replay.
+// Dump writes the hard state (the state that records define) of the groups in memory as text. Equal states have equal texts, so
+// tests can compare a live machine with a replay.
 func (m *Machine) Dump(w io.Writer) { m.hard.Dump(w) }

@@ -14,11 +14,12 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// When kcoord refuses a transactional commit, this file stores the offsets that the group had before (its "way back"), so that no
-// later commit skips records unnoticed. Package membercheck contains the rules.
+// When kcoord refuses a transactional commit, the code in this file stores the offsets that the group had before. They are called
+// the group's "way back". With them, kcoord notices if a later commit skips the input records of the refused transaction. Package
+// membercheck contains the rules.
 
-// MemberChecks adds to the report the groups whose transactional commits name no current member. It must not be called during a
-// step.
+// MemberChecks adds a group to the report if transactional commits for that group name no current member. It must not be called
+// during a step of the state machine.
 func (m *Machine) MemberChecks(report *membercheck.Report) {
 	m.checked.AddTo(report, m.listedTopic, func(id string) bool { return m.cfg.legacy(id) != LegacyDenied })
 }
@@ -31,7 +32,7 @@ func (m *Machine) listedTopic(name string) (id [16]byte, exists bool) {
 	return t.ID, isListed || catalog == nil
 }
 
-// isInForce reports whether at least one topic of the refused commits still exists.
+// isInForce reports whether a group's refused commits still matter. They do while at least one of their topics exists.
 func (m *Machine) isInForce(refused *membercheck.Record) bool {
 	return len(refused.WithoutEnded(m.listedTopic).Topics) > 0
 }
@@ -189,8 +190,8 @@ func (r TxnCommit) checkedProducer() membercheck.Producer {
 	return p
 }
 
-// wasRefused reports whether a commit comes from a producer that had an earlier commit refused. Its application may have skipped
-// the records of that commit.
+// wasRefused reports whether kcoord has refused an earlier commit of r's producer. The producer's application may then have
+// skipped the input records that the refused commit covered.
 func (e *entry) wasRefused(r TxnCommit) bool {
 	return e.hasRefused() && e.readRefused().IsRefused(r.TransactionalID, r.ProducerID, r.ProducerEpoch)
 }
@@ -209,19 +210,20 @@ func (m *Machine) noteTxnCommit(e *entry, r TxnCommit, code int16, legacy Legacy
 		m.noteStale(e, r, code)
 		return
 	}
-	// If the broker coordinates the transaction, kcoord refuses its offset commits until the group has moved to the broker too.
-	// If the group already has a record of refused commits, that move waits until an operator runs "kcoord groups cure".
+	// A negative producer id means that the broker coordinates the transaction. kcoord then refuses the offset commit until the
+	// group has moved to the broker too. If the group already has a record of refused commits, that move waits until an operator
+	// runs "kcoord groups cure".
 	awaitsCure := r.ProducerID < 0 && !e.isGuarded() && legacy != LegacyNot && e.hasRefused() && m.isInForce(e.readRefused())
 	if code == none && !awaitsCure {
 		return
 	}
 	refused := e.readRefused()
-	mayReturn := func(name string) ([16]byte, bool) { // a missing topic may return, so its refusals still count
+	mayReturn := func(name string) ([16]byte, bool) { // treats a missing topic as existing: it may return, so the commits that were refused for it still count
 		id, _ := m.listedTopic(name)
 		return id, true
 	}
 	if len(refused.WithoutEnded(mayReturn).Topics) == 0 {
-		refused = membercheck.Decode(nil) // the topics of the earlier refusals were all created again, so start anew
+		refused = membercheck.Decode(nil) // each topic of the earlier refusals was deleted and created again, so forget those refusals
 	}
 	if refused.Count == 0 {
 		refused.Inputs = m.subscriptions(e)
@@ -260,7 +262,8 @@ func (m *Machine) causeOf(id string, legacy LegacyCommit) membercheck.Cause {
 	return membercheck.NotRestarted
 }
 
-// noteAccepted tells the member check about the partitions of an accepted commit.
+// noteAccepted is called for an accepted commit. If a stale member's commits were refused for one of the same partitions,
+// Machine.checked forgets those refusals.
 func (m *Machine) noteAccepted(e *entry, recs []state.Record) {
 	for i := 0; i < len(recs) && m.checked.Has(e.id); i++ {
 		m.checked.NoteAccepted(e.id, entity.PartitionOf(recs[i].Topic, recs[i].Partition))
@@ -292,14 +295,14 @@ func (m *Machine) noteReset(e *entry, recs []state.Record, out *output) {
 	m.writeRefused(e, refused, out)
 }
 
-// notePlainCommit tells the member check about a commit outside a transaction. Such a commit can skip refused records, because a
-// consumer may commit its position when it stops.
+// notePlainCommit updates the group's record of refused commits after a non-transactional commit. A consumer may commit its
+// position when it stops. That position can be past the input records of a refused transaction, which would then be skipped.
 func (m *Machine) notePlainCommit(e *entry, r Commit, recs []state.Record, out *output) {
 	m.noteAccepted(e, recs)
 	if !e.hasRefused() {
 		return
 	}
-	if m.sender.IsTool() && r.Generation < 0 { // the history also records such a commit as a reset
+	if m.sender.IsTool() && r.Generation < 0 { // a tool's commit without a generation counts as a reset of offsets, as it does in the history
 		m.noteReset(e, recs, out)
 		return
 	}
@@ -334,9 +337,9 @@ type offsetKey struct {
 	entity.TopicPartition
 }
 
-// rememberPassed writes a history event for a commit that may have skipped the records of an earlier, refused commit. The
-// argument passed lists the partitions whose offsets are now higher than before the refusal. The event contains these partitions,
-// and the commit's ordinary event omits them.
+// rememberPassed writes a history event for a commit that may have skipped the input records of an earlier, refused commit.
+// passed lists the partitions whose offsets are now higher than before the refusal. These partitions appear in the new event, and
+// are left out of the commit's ordinary event.
 func (m *Machine) rememberPassed(e *entry, passed []entity.TopicPartition, recs []state.Record, by history.Actor, out *output) {
 	if len(passed) == 0 || !m.cfg.History {
 		return
@@ -360,7 +363,7 @@ func (m *Machine) beginRefused(e *entry, r membercheck.Begin, out *output) Done 
 	}
 	lastPlain := r.LastCommit
 	if g := m.hard.Group(e.id); g != nil {
-		g.EachOffset(func(_ string, _ int32, o state.Offset) { // check all partitions: an auto-commit covers even those that were only polled
+		g.EachOffset(func(_ string, _ int32, o state.Offset) { // check all partitions: an auto-commit also covers partitions whose records were polled but not processed
 			if m.mayBePlain(e, o) && o.Committed.After(lastPlain) {
 				lastPlain = o.Committed
 			}
@@ -377,8 +380,8 @@ type EndRefusals struct {
 	Group    string
 	Refusals int64
 	By       history.Actor
-	// IsUnmoved is true if the command changes no offset, which is the usual case. The history would then not show the command,
-	// so EndRefusals writes an event itself.
+	// IsUnmoved is true if "kcoord groups cure" changes no offset, which is the usual case. Without a change of offsets, the
+	// history would not show the command, so EndRefusals writes an event itself.
 	IsUnmoved bool
 }
 
@@ -399,7 +402,7 @@ func (m *Machine) endRefused(e *entry, r EndRefusals, out *output) (isEnded bool
 func refuseEndRefused(EndRefusals, int16) bool { return false }
 
 func (m *Machine) expireRefused(e *entry, _ membercheck.Expire, out *output) Done {
-	if !e.hasRefused() || e.exists() && m.heldBy(e) != nil { // the record does not expire while the group exists and is held
+	if !e.hasRefused() || e.exists() && m.heldBy(e) != nil { // keep the record of refused commits while the group exists and kcoord withholds its offsets
 		return Done{}
 	}
 	end := time.UnixMilli(e.readRefused().At).Add(m.cfg.Retention)

@@ -24,14 +24,16 @@ type members interface {
 	Sync(machine.Token, Sync, *output)
 	Heartbeat(Heartbeat) *kmsg.HeartbeatResponse
 	Leave(Leave) *kmsg.LeaveGroupResponse
-	// Holder returns the generation and the protocol in which a member got its assignment, or an error code.
+	// Holder returns a member's current generation or epoch, and its protocol if it is a classic member. It returns an error code
+	// if the member does not exist or is fenced.
 	Holder(id string, instance *string) (generation int32, protocol string, code int16)
 
-	// MayCommit returns an error code if the member must not commit offsets. If unlessOwner is true, the code does not apply to a
-	// commit in which the member owns every partition, as reported by Owns (KIP-1251).
+	// MayCommit returns an error code if the member must not commit offsets. If unlessOwner is true, the caller still accepts the
+	// commit if Owns returns true for each of its partitions (KIP-1251).
 	MayCommit(kind.Committer) (code int16, unlessOwner bool)
 	Owns(by kind.Committer, topic string, topicID [16]byte, partition int32) bool
-	// Committed is called after a commit outside a transaction was allowed.
+	// Committed is called after a member's non-transactional commit was allowed. A classic group then renews the member's
+	// session.
 	Committed(memberID string)
 	// MayFetch returns an error code if the member must not fetch offsets.
 	MayFetch(memberID *string, epoch int32) int16

@@ -30,8 +30,9 @@ type Drained struct {
 // Entity implements Request.
 func (r Drain) Entity() (string, bool) { return r.Group, true }
 
-// cooperative names the only assignor for which kcoord sends an empty assignment in place of the group's leader. Members of
-// Streams and Connect would not accept such an assignment, because they expect their own data in it.
+// cooperative is the name of Kafka's cooperative assignor. To drain a group that uses it, kcoord acts as the group's leader and
+// sends empty assignments. It does so for no other assignor: members of Streams and Connect expect their own data in an
+// assignment, and would not accept an empty one.
 const cooperative = "cooperative-sticky"
 
 // isDraining reports whether the group is moving back to the broker, and the move is in the phase that removes the members.
@@ -80,7 +81,7 @@ func (o *operation) drains(req Request) bool {
 
 func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
 	resp := e.members.Heartbeat(r)
-	if resp.ErrorCode == none && !m.isBlocked() { // while the disk is full, do not ask for a rejoin, which would be refused
+	if resp.ErrorCode == none && !m.isBlocked() { // while the disk is full, do not tell the member to join again, because its JoinGroup would be refused
 		resp.ErrorCode = rebalanceInProgress
 	}
 	return resp
@@ -92,7 +93,7 @@ func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.Heartbe
 func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupResponse {
 	generation, protocol, code := e.members.Holder(r.MemberID, r.InstanceID)
 	switch {
-	case r.MemberID == "": // a static member has restarted
+	case r.MemberID == "": // a known static member has restarted, so it joins without a member id
 		code = coordinatorLoadInProgress
 	case code != none:
 		return refuseJoin(r, code)
@@ -116,7 +117,7 @@ func (m *Machine) drainJoin(e *entry, r Join, out *output) *kmsg.JoinGroupRespon
 // the member back, and the group's move to the broker would wait until the member's session ends.
 func (m *Machine) writeWithout(e *entry, r Join, out *output) {
 	g := m.hard.Group(e.id)
-	if e.classic() == nil || e.classic().MemberCount() == 1 || g == nil || g.Classic() == nil { // the last member's leave writes a record anyway
+	if e.classic() == nil || e.classic().MemberCount() == 1 || g == nil || g.Classic() == nil { // if this is the last member, its removal writes the group's record anyway
 		return
 	}
 	rest := *g.Classic()
@@ -152,7 +153,7 @@ func (m *Machine) drainSync(e *entry, r Sync, _ *output) *kmsg.SyncGroupResponse
 func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *ConsumerReply {
 	r := consumer.Heartbeat{ConsumerGroupHeartbeatRequest: req.ConsumerGroupHeartbeatRequest, Settings: req.Settings, Reply: req.Reply}
 	if e.consumer() == nil || r.Check(&m.cfg.Consumer) != nil {
-		return m.consumerHeartbeat(e, req, out) // returns the usual error for this request
+		return m.consumerHeartbeat(e, req, out) // the ordinary handler returns the right error for this request
 	}
 	r.IsReadOnly = m.isBlocked()
 	reply, failure := e.consumer().Drain(r)

@@ -26,7 +26,7 @@ type Take struct {
 type Taken struct {
 	// Observed describes the group as the broker's records show it. They do not show whether a classic group is rebalancing.
 	Observed
-	Obstacle string // why nothing was stored; "": none
+	Obstacle string // why kcoord cannot take over the group and has stored nothing; "" if there is no obstacle
 	// NeedsMember means that kcoord accepts a transactional commit for the group only if the commit identifies a group member.
 	NeedsMember bool
 }
@@ -121,7 +121,7 @@ func (m *Machine) sizeObstacle(records *state.Group) string {
 		measure(state.Record{Kind: state.KindGroup, Group: records.ID(), Classic: written})
 	}
 	records.Others(func(r state.Record) {
-		if r.Type() == groupmeta.TypeConsumerGroupMemberMetadata { // the other records of a consumer group have no limit
+		if r.Type() == groupmeta.TypeConsumerGroupMemberMetadata { // the size limit does not apply to the other record types of a consumer group
 			measure(r)
 		}
 	})

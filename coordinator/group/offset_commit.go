@@ -136,7 +136,7 @@ func (m *Machine) metadataOf(topic string, metadata *string) (s string, ok bool)
 
 // metadataTooLarge reports whether metadata exceeds offset.metadata.max.bytes. It counts UTF-16 units, like Java.
 func (m *Machine) metadataTooLarge(s string) bool {
-	if len(s) <= m.cfg.MetadataMaxChars { // a string never has more units than bytes
+	if len(s) <= m.cfg.MetadataMaxChars { // a string never has more UTF-16 units than bytes
 		return false
 	}
 	units := utf8.RuneCountInString(s)

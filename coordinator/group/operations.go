@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
-// operation is the step for a request about one group.
+// operation contains what the state machine needs while it handles one request about one group.
 type operation struct {
 	m       *Machine
 	e       *entry

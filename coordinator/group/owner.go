@@ -48,7 +48,7 @@ func (m *Machine) Admit(now time.Time, req Request) (err error) {
 	return err
 }
 
-// handleOwnership handles a request of package ownership.
+// handleOwnership handles a request of package ownership, which tracks whether kcoord or the broker coordinates a group.
 func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Response {
 	if restore, is := r.(ownership.Restore); is {
 		m.forgetMembers(e, out)
@@ -129,7 +129,7 @@ func (m *Machine) renewOffsets(e *entry, out *output) {
 	m.isUnlimited = true
 }
 
-// private returns a private record. A nil value makes it a tombstone.
+// private returns a private record: one of kcoord's own, which Kafka does not define. A nil value makes it a tombstone.
 func private(key, value []byte) state.Record {
 	return state.Record{Kind: state.KindOrphan, Key: key, Value: value, Tombstone: value == nil}
 }
@@ -146,7 +146,7 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	wasIdle := e.idle()
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
 	if label == membercheck.Label && m.checked.NoteRecord(id, e.decodeRefused(rec.Value)) {
-		m.report(e, m.hard.Group(id), wentBack) // while a group is held, the mirror copies its offsets from before the refusal
+		m.report(e, m.hard.Group(id), wentBack) // update the mirror: while kcoord withholds a group's offsets, the mirror copies those from before the refused commit
 	} else if label == ownership.Guard && e.own.Record(membercheck.Label) == nil {
 		m.checked.NoteRecord(id, e.decodeRefused(e.guardedRefusals()))
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // maxDeletion limits the size of the records of one deletion, or of one change by an operator, in bytes. It is higher than the
-// limit for other requests, so that large groups can be deleted. Kafka 4.4.0 cannot delete such groups.
+// limit for other requests, so that kcoord can delete groups that are too large for Kafka 4.4.0 to delete.
 const maxDeletion = 64 << 20
 
 // maxBatch returns the limit for the records of a client's request, in bytes. It is never below Kafka's default.
@@ -50,9 +50,9 @@ func (m *Machine) Refuse(now time.Time, in machine.Input[Request], out *output) 
 		for i := range out.Replies {
 			out.Replies[i].Resp = refuseSync(r, unknownServerError)
 		}
-		out.Effects = out.Effects[:0] // drop the report of the rebalance, which has not ended after all
+		out.Effects = out.Effects[:0] // do not report the end of the rebalance, because its assignments were not stored
 		e.classic().LoseAssignments(&m.step)
-	case Join: // a static member has returned with too much metadata
+	case Join: // a static member has joined again, and its new metadata makes the group's record too large
 		m.restore(e)
 		for i := range out.Replies {
 			if out.Replies[i].Token == in.Token {

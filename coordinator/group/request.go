@@ -55,7 +55,7 @@ type CommitBy struct {
 type Fetch struct {
 	*kmsg.OffsetFetchRequestGroup
 	RequireStable bool         // partitions with pending offsets get UNSTABLE_OFFSET_COMMIT (v7, KIP-447)
-	Memory        *FetchMemory // memory for the response; nil: allocate it, and answer even if the group is held
+	Memory        *FetchMemory // memory for the response; if nil, the machine allocates it, and returns even offsets that it withholds from consumers
 	ByID          bool         // the client has sent the topic ids (v10); otherwise kcoord has looked them up
 }
 

@@ -37,10 +37,10 @@ func (m *Machine) rewrite(e *entry, r machine.Rewrite, out *output) (done machin
 		}
 	}
 	if deleted > 0 && e.kind == kindConsumer {
-		m.close(e) // the next use loads the members that are left
+		m.close(e) // the remaining members are loaded again when the group is next used
 		m.used(e)
 		if deleted == g.OtherCount() && g.Classic() == nil && g.Offsets()+g.Pending() > 0 {
-			// The group has lost its members only now, so the retention time of its offsets starts now.
+			// This rewrite has removed the group's last members, so the retention time of its offsets starts now.
 			out.Record(state.Record{Kind: state.KindGroup, Group: e.id, Classic: &state.Classic{ProtocolType: kind.ConsumerProtocol, Since: m.now}})
 		}
 	}

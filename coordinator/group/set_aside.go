@@ -83,8 +83,8 @@ func (m *Machine) putBack(e *entry, r setaside.PutBack, out *output) (done setas
 }
 
 // missingOffsets returns the records that restore a topic's set-aside offsets. It skips the partitions that have a newer
-// committed offset. If any other partition has a pending offset, it returns only hasPending, because a new record would supersede
-// that offset.
+// committed offset. If a remaining partition has a pending offset, a new record would supersede that offset. missingOffsets then
+// returns no records, and hasPending is true.
 func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Record, hasPending bool) {
 	g, offsets := m.hard.Group(e.id), e.readSetAside(t).Offsets
 	for _, partition := range slices.Sorted(maps.Keys(offsets)) {
@@ -101,7 +101,7 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 		if kept.Expires != 0 {
 			o.Expires = time.UnixMilli(kept.Expires).UTC()
 		} else {
-			o.TopicID = t.ID // set the id only without an expiry time, because a record cannot store both
+			o.TopicID = t.ID // a record can store a topic id or an expiry time, but not both
 		}
 		recs = append(recs, state.Record{Kind: state.KindOffset, Group: e.id, Topic: t.Name, Partition: partition, Offset: o})
 	}
@@ -113,8 +113,8 @@ func (m *Machine) missingOffsets(e *entry, t setaside.Topic) (recs []state.Recor
 func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setaside.Result {
 	for _, t := range e.setAsideTopics() {
 		rec := e.readSetAside(t)
-		// The retention time starts when the last member leaves. The member may have left as late as the first expiry check after
-		// rec.Since, so add the interval between two checks.
+		// The retention time starts when the last member leaves. rec.Since can be earlier than that, because it is renewed only
+		// at each expiry check. So add the interval between two checks.
 		expires := time.UnixMilli(rec.Since).Add(setaside.ExpiryInterval).Add(m.cfg.Retention).UnixMilli()
 		for _, o := range rec.Offsets {
 			expires = max(expires, o.Expires)

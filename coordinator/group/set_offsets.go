@@ -18,7 +18,7 @@ import (
 // are allowed, and only in topics that no member reads (KIP-496). This restriction does not apply while all members wait for
 // offsets that kcoord withholds after a refused commit. The response is an OffsetsSet.
 type SetOffsets struct {
-	// IsImport makes kcoord the group's coordinator, even if the group exists at the broker.
+	// IsImport means that the request also makes kcoord the group's coordinator, even if the group exists at the broker.
 	IsImport bool
 	Group    string
 	Changes  []OffsetChange
@@ -27,8 +27,8 @@ type SetOffsets struct {
 	// The remaining fields go into the history.
 	By     history.Actor
 	Detail string
-	// IsTake marks an import that changes none of the broker's offsets, as far as kcoord knows. The history records it as a move
-	// to kcoord, which an undo does not reverse.
+	// IsTake marks an import whose offsets do not differ from the broker's, as far as kcoord knows. The history records such an
+	// import as a move of the group to kcoord. An undo does not reverse that move.
 	IsTake bool
 	// Replaced has the broker's offsets if an import changes them. An undo of the import returns to these offsets.
 	Replaced map[entity.TopicPartition]history.Position
@@ -106,7 +106,7 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 		return offsetMetadataTooLarge
 	case r.size() > maxDeletion:
 		return kerr.InvalidCommitOffsetSize.Code
-	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // check this last, because a dry run continues after this error
+	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // check this last: a dry run goes on after NON_EMPTY_GROUP, so it must have passed the other checks
 		return nonEmptyGroup
 	}
 	return none

@@ -27,8 +27,8 @@ type TxnCommit struct {
 	atBroker map[entity.TopicPartition]int64 // the group's offsets at the broker; set only for a GuardedCommit
 }
 
-// TxnCommitted contains Kafka's response. The code for a missing group is GROUP_ID_NOT_FOUND. For versions before 6, api/kafka
-// replaces both this code and STALE_MEMBER_EPOCH with ILLEGAL_GENERATION.
+// TxnCommitted contains Kafka's response to a TxnCommit. If the group is missing, the error code is GROUP_ID_NOT_FOUND. For
+// versions before 6, api/kafka replaces GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH with ILLEGAL_GENERATION.
 type TxnCommitted struct {
 	*kmsg.TxnOffsetCommitResponse
 	Legacy LegacyCommit
@@ -90,7 +90,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	}
 	code, legacy := m.mayTxnCommit(e, r)
 	resp.Legacy = legacy
-	defer m.noteTxnCommit(e, r, code, legacy, out) // deferred, so that its record does not count against maxOffsets
+	defer m.noteTxnCommit(e, r, code, legacy, out) // runs last, so that the record that noteTxnCommit may write does not count against maxOffsets
 	if code == none && r.ProducerID < 0 {
 		return resp
 	}
@@ -137,12 +137,12 @@ var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
-			code = unknownMemberID // the member lost its id in a give-back, not to a duplicate instance; this code is not fatal for clients
+			code = unknownMemberID // the member lost its id when the group moved to the broker, not to a duplicate instance; UNKNOWN_MEMBER_ID is not fatal for clients
 		}
 		return code, LegacyNot
 	}
-	// Passing Kafka's checks does not prove membership. Those checks accept some negative generations with any member id, and
-	// every commit to a streams or share group.
+	// A commit that passes Kafka's checks is not necessarily from a member. Those checks accept any member id with some negative
+	// generations. They also accept every commit to a streams or share group.
 	if isMember := e.isSupported() && r.MemberID != "" && r.Generation >= 0; isMember {
 		return none, LegacyNot
 	}
@@ -154,11 +154,11 @@ func (m *Machine) mayCommitWithoutMember(e *entry, r TxnCommit) (int16, LegacyCo
 	case legacy != LegacyDenied && !e.wasRefused(r):
 		return none, legacy
 	case e.isSupported() && joinedMemberID.MatchString(r.MemberID):
-		return unknownMemberID, LegacyNot // a former member: librdkafka may forget its generation after ILLEGAL_GENERATION
+		return unknownMemberID, LegacyNot // the commit is from a former member; it can lack a generation, which librdkafka may forget after ILLEGAL_GENERATION
 	case r.HasMember:
 		return unknownMemberID, LegacyDenied // the Java client aborts the transaction and can continue
 	default:
-		return unsupportedForMessageFormat, LegacyDenied // old clients treat this code as fatal
+		return unsupportedForMessageFormat, LegacyDenied // the request's version has no member fields; such old clients treat this error as fatal
 	}
 }
 

@@ -14,7 +14,7 @@ type offsetEncoder struct {
 	group, topic string
 	key          []byte // the encoded key for group and topic
 
-	last    Offset // the offset that is encoded in the field value
+	last    Offset // the offset whose encoding is in offsetEncoder.value
 	version int16
 	value   []byte
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Groups contains the hard state of the groups of a shard that are in memory.
+// Groups contains those groups of a shard that are in memory. It has only their hard state, which a replay of the log restores.
 type Groups struct {
 	byID      map[string]*Group
 	recent    *Group              // the group of the latest record; most steps write only records of one group
 	producers map[int64]*producer // the producers with pending records, by id
 }
 
-// Group is the hard state of one group. It exists while it has a record.
+// Group is the hard state of one group: the state that a replay of the log restores. A Group exists while it has a record.
 type Group struct {
 	id         string
 	classic    *Classic

@@ -9,9 +9,9 @@ import (
 
 // Each constant is the first version of a record that has the named field.
 const (
-	offsetLeaderEpoch     = 3 // the constants named offset* are versions of OffsetCommitValue
+	offsetLeaderEpoch     = 3 // the constants with the prefix "offset" are versions of OffsetCommitValue
 	offsetTopicID         = 4
-	groupRebalanceTimeout = 1 // the constants named group* are versions of GroupMetadataValue
+	groupRebalanceTimeout = 1 // the constants with the prefix "group" are versions of GroupMetadataValue
 	groupSince            = 2
 	groupInstanceID       = 3
 )

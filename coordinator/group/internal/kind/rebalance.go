@@ -20,8 +20,8 @@ const (
 // Replaced is the value of Turnover.LeftBecause for a static member whose instance has joined with a new id.
 const Replaced = "was replaced by a client with the same instance id"
 
-// Predicate returns the part of the cause's text that says what the member did, such as "left", for Turnover.LeftBecause. It
-// appends the client's reason, which may be nil.
+// Predicate returns the part of the cause's text that says what the member did, such as "left", for Turnover.LeftBecause. If the
+// client gave a reason, Predicate appends it. reason may be nil.
 func (c Cause) Predicate(reason *string) string {
 	_, predicate, _ := strings.Cut(string(c), "member ")
 	if text := Reason(reason); text != "" {
@@ -67,8 +67,8 @@ func ReportSize(r *Rebalance) int {
 	return 200 + len(r.Member) + len(r.Host) + len(r.ClientID) + len(r.Reason)
 }
 
-// Reason returns at most 255 bytes of a client's reason, which may be nil. Kafka's clients send no longer reasons, but
-// the protocol allows up to 32 KB.
+// Reason returns at most 255 bytes of a client's reason, or "" if reason is nil. Kafka's clients stay within this length, but the
+// protocol allows up to 32 KB.
 func Reason(reason *string) string {
 	const most = 255
 	switch {

@@ -20,8 +20,8 @@ const (
 	// writePoll is how often an EndTxn checks whether the writes in flight have ended. It is short, because the producer is
 	// waiting.
 	writePoll = 5 * time.Millisecond
-	// describeFor is how long an EndTxn waits for the broker's coordinator to describe the transaction. It is long, because
-	// KafkaJS does not repeat an EndTxn after an error. Most clients wait 30 s for a response.
+	// describeFor is how long an EndTxn waits for the broker's coordinator to describe the transaction. The wait is long, because
+	// KafkaJS does not repeat an EndTxn after an error. It is still below the 30 s that most clients wait for a response.
 	describeFor   = 20 * time.Second
 	describePause = 200 * time.Millisecond
 )
@@ -30,8 +30,9 @@ const (
 type writes struct {
 	inFlight int
 	overdue  int // how many of the writes in flight have outlasted an EndTxn's wait for them
-	// isLost is true after a write got no response. It is also true if the producer commits offsets for a group, and the Verifier
-	// has not seen it add that group to the transaction. The producer may then have sent the same offsets before.
+	// isLost is true if a write got no response, and so may still arrive. It is also true if the producer commits offsets for a
+	// group, and the Verifier has not seen it add that group to the transaction. The Verifier may then also have missed an
+	// earlier attempt of the same commit.
 	isLost bool
 	// isUnknown is true if the Verifier may have missed writes of the transaction, or their responses.
 	isUnknown bool

@@ -1,14 +1,15 @@
 // Package brokertxns verifies the writes of producers that use transaction version 1, if the broker owns their transactional id.
 // With transaction.partition.verification.enable=false, a late write would otherwise open a transaction that never ends.
 //
-// The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds, and when
-// the producer ends its transaction. The Verifier asks the broker's coordinator only about writes that it has not seen added, and
-// uses the request that a broker would send. It refuses a write if that coordinator says so. A missing answer is no reason to
-// refuse, because Kafka, too, continues an open transaction without its coordinator.
+// The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds to its
+// transaction, and when the producer ends the transaction. The Verifier asks the broker's coordinator about a write only if it
+// has not seen the producer add the write's partition or group. It asks with the request that a broker would send, and refuses
+// the write if the coordinator says so. A missing answer is no reason to refuse, because Kafka, too, continues an open
+// transaction without its coordinator.
 //
-// A write can also be delayed on its way from kcoord to the broker. So the Verifier counts the writes in flight, and tells the
-// id's shard if one may arrive after the end of its transaction. If the shard cannot store that, the request gets
-// NOT_COORDINATOR.
+// A write can also be delayed on its way from kcoord to the broker. So the Verifier counts the writes in flight. If one may
+// arrive after the end of its transaction, the Verifier stores that risk in the shard of the transactional id. If the shard
+// cannot store it, the client's request gets NOT_COORDINATOR.
 package brokertxns
 
 import (
@@ -56,10 +57,10 @@ type Verifier struct {
 	size int
 }
 
-// transaction is the latest transaction of an id.
+// transaction is the latest transaction of a transactional id.
 type transaction struct {
 	targets map[uint64]bool // hashes of the added partitions and groups; nil after EndTxn or InitProducerId
-	end     txn.Action      // the request that has set targets to nil
+	end     txn.Action      // the action (commit, abort or InitProducerId) that set the field targets to nil
 	// producer is the producer id and epoch of the latest request other than InitProducerId. Requests with the same producer id
 	// and an earlier epoch change nothing.
 	producer txn.Producer
@@ -169,7 +170,7 @@ func (v *Verifier) follow(id uint64, r txn.Pass, targets []uint64) (t *transacti
 	case txn.ActWrite, txn.ActCommitOffsets:
 		if r.ReportsEnd {
 			t.inFlight++
-		} else if len(targets) > 0 { // from a follower that runs release 0.7.0, which sends no EndWrite
+		} else if len(targets) > 0 { // the write comes through a follower node of kcoord 0.7.0, which does not report when a write ends
 			t.isUnknown = true
 		}
 		needsCheck = slices.ContainsFunc(targets, func(one uint64) bool { return !t.targets[one] })

@@ -22,7 +22,8 @@ import (
 // of all of the broker's groups in that partition.
 const keepFor = time.Minute
 
-// maxStall is how long an interrupted read of the log still counts as advancing after it last made progress.
+// maxStall limits how long Latest returns ErrStillReading without new progress. It is measured from the last read that made
+// progress before its context ended.
 const maxStall = 30 * time.Second
 
 // ErrStillReading means that the context ended while the read was still making progress. Another call continues the read.
@@ -43,8 +44,8 @@ type Log struct {
 	brokers    topiclog.Brokers
 	topic      atomic.Pointer[topiclog.Topic]
 	partitions sync.Map // by number: a *partition
-	// advancedAt is when an interrupted read last made progress. All partitions share this one value, because a caller may spend
-	// all its time on some partitions before it gets to the others.
+	// advancedAt is the last time that a read made progress before its context ended. All partitions share this one value,
+	// because a caller may spend all its time on some partitions before it gets to the others.
 	advancedAt atomic.Pointer[time.Time]
 }
 

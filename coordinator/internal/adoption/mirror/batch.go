@@ -21,7 +21,7 @@ const (
 
 	slowBatch = 2 * time.Second
 	warnAfter = 5 * time.Second
-	warnAgain = 5 * time.Minute // a failure is logged again only after this time without failures
+	warnAgain = 5 * time.Minute // a lasting failure is logged only if no other one was seen within this time
 )
 
 // run makes one attempt, called a round, to mirror each of the groups. The caller must have begun these rounds in the queue. run
@@ -82,8 +82,8 @@ func locate(ctx context.Context, brokers Brokers, all []*round) (byNode map[int3
 	return byNode, rest
 }
 
-// runAt mirrors the groups that one broker coordinates. If that broker is slow, their first attempts are skipped and left to the
-// retries, so that they delay no other groups.
+// runAt mirrors the groups that one broker coordinates. If that broker is slow, runAt skips the first attempt to copy a change,
+// and the comparisons of a sweep. It leaves those groups to the retries, so that they do not delay the groups of other brokers.
 func (m *Mirror) runAt(ctx context.Context, brokers Brokers, node int32, rounds []*round, p purpose) {
 	if isSlow, _ := m.slow.Load(node); isSlow == true && (p.isChange() || p == verify) {
 		m.finish(ctx, rounds)
@@ -117,7 +117,8 @@ func (m *Mirror) finish(ctx context.Context, rounds []*round) {
 	})
 }
 
-// each runs a function for many rounds at once, so that they share the syncs of the log.
+// each calls f for every round, and waits until all calls have returned. The calls run concurrently, so that their writes to the
+// log can share one sync.
 func each(rounds []*round, f func(*round)) {
 	if len(rounds) == 1 { // run it here, which is cheaper than growing the stack of a new goroutine
 		defer panics.Exit()
@@ -173,7 +174,7 @@ type bypass struct {
 	// there earlier, and then lost its own record of it. That is possible only if the mirror has written no offsets of the group
 	// since the mirror started.
 	mayBeOwnLoss bool
-	hasLower     bool // an import would rewind at least one partition
+	hasLower     bool // the broker's offset is below kcoord's in at least one partition, so importing it would rewind the group
 }
 
 func (b *bypass) Unwrap() error { return ErrBypassed }

@@ -43,7 +43,7 @@ func (u unknownTopic) Error() string {
 	return fmt.Sprintf("the group's coordinator at the brokers does not know the topic %q, or one of its partitions", u.topic)
 }
 
-// broker is the coordinator of a batch's groups. It sends each request once.
+// broker sends the mirror's requests to the broker that coordinates a batch of groups. It does not retry a request.
 type broker struct {
 	sender    cluster.Sender
 	node      int32
@@ -102,7 +102,7 @@ func (b *broker) send(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	return cluster.Broker(b.sender, b.node).Request(ctx, req)
 }
 
-// failure adds the name of a request to its error, which may be nil.
+// failure adds the name of a request to err. err may be nil.
 func failure(req kmsg.Request, err error) error { return failureOf(kmsg.NameForKey(req.Key()), err) }
 
 func failureOf(action string, err error) error {

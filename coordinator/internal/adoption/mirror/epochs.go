@@ -10,12 +10,14 @@ const (
 	// group adds two to this limit. A larger gap stays open, because a stale commit could do harm only if it were late by that
 	// many rebalances.
 	maxEpochGap = 1000
-	// maxBatchVisits limits how often a batch lets a temporary member join and leave, because that delays the copying of the next
-	// offsets. It does not apply to a flush.
+	// maxBatchVisits limits how often a temporary member joins and leaves to raise group epochs, for one batch of groups at one
+	// broker. These visits delay the copying of the next offsets. The limit does not apply to a flush, the last copy before a
+	// group moves back to the broker.
 	maxBatchVisits = 32
 )
 
-// missingEpochs returns the number of epochs that this round should add to the group's epoch at the broker.
+// missingEpochs returns by how much the mirror should now raise the group's epoch at the broker, to keep up with the epoch in
+// kcoord.
 func (r *round) missingEpochs() int {
 	if r.form == undescribed || r.lacksConsumers || r.purpose != update && r.purpose != flush {
 		return 0
@@ -24,13 +26,13 @@ func (r *round) missingEpochs() int {
 	if gap > maxEpochGap+2*r.Members {
 		return 0
 	}
-	return gap + r.Members // a give-back adds an epoch for each member; add these now, so that its flush is quick
+	return gap + r.Members // moving the group back to the broker adds an epoch per member; add these in advance, so that the move is quick
 }
 
 func (r *round) raiseEpoch(ctx context.Context) error {
 	for range r.missingEpochs() {
 		if r.purpose != flush && r.broker.visits.Add(1) > maxBatchVisits {
-			return nil // the group's next round adds the remaining epochs
+			return nil // the next attempt to mirror the group adds the remaining epochs
 		}
 		if err := r.visitAsConsumer(ctx); err != nil {
 			return err

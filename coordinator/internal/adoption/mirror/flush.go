@@ -57,7 +57,7 @@ func (r *round) flush(ctx context.Context, now time.Time) error {
 			return largeMetadata{o}
 		}
 	}
-	return r.checkTopics(ctx) // older brokers accept offsets by topic name, even if the topic was just created again
+	return r.checkTopics(ctx) // older brokers identify topics by name, so they accept offsets even if the topic was just deleted and created again
 }
 
 // checkFlush predicts whether a flush would fail, and returns the likely error.

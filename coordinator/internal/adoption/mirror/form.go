@@ -20,11 +20,12 @@ const (
 	missing
 	// simple is a classic group that never had members. Each offset expires one retention time after its commit.
 	simple
-	// classic is a classic group that had members. All offsets expire one retention time after the last member has left,
-	// even those that were just committed.
+	// classic is a classic group that had members. Its offsets all expire one retention time after the last member has left. That
+	// includes offsets that were committed later.
 	classic
-	// consumer is a group of KIP-848. Its offsets expire like those of a simple group. In this form, the broker tells an unknown
-	// member to join again. In all other forms, it answers GROUP_ID_NOT_FOUND, which is fatal for the client.
+	// consumer is a group of KIP-848. Its offsets expire like those of a simple group. If an unknown member sends a heartbeat to
+	// such a group, the broker tells it to join again. For any other type of group, the broker answers GROUP_ID_NOT_FOUND, which
+	// is fatal for the client.
 	consumer
 )
 
@@ -32,14 +33,15 @@ const (
 type description struct {
 	form            form
 	epochAtBroker   int32 // the group epoch, if it is a consumer group
-	describeErr     error // the error that kept the mirror from learning the form
+	describeErr     error // why the broker could not describe the group
 	hasMembers      bool  // the group has members other than the mirror's temporary one
-	hasMirrorMember bool  // an interrupted round has left the mirror's member there
+	hasMirrorMember bool  // the mirror's temporary member is still in the group, because an earlier attempt was interrupted
 	lacksConsumers  bool  // the broker does not serve KIP-848
 }
 
-// describe asks the broker to describe the group of each round. An ordinary round does not depend on the description, because the
-// broker refuses the mirror's commits anyway if the group has members.
+// describe asks the broker to describe the groups that are being mirrored, and stores each description in the group's round. An
+// ordinary copy of offsets can go on without a description, because the broker itself refuses the mirror's commits if the group
+// has members.
 func (b *broker) describe(ctx context.Context, rounds []*round) {
 	isConsumer := make(map[string]bool, len(rounds))
 	for _, r := range rounds {
@@ -73,9 +75,9 @@ func formOf(p cluster.Presence) form {
 	return classic
 }
 
-// visits returns the steps that change the form of the group at the broker. The target is a consumer group if kcoord's group is a
-// consumer group, and otherwise a simple group. The offsets are kept. To become simple, a classic group must first become a
-// consumer group.
+// visits returns the steps that change the type of the group at the broker. In each step, a temporary member joins and leaves.
+// The offsets are kept. The target type is a consumer group if kcoord's group is one, and otherwise a simple group (a classic
+// group that never had members). A classic group that had members must become a consumer group before it can become simple.
 func (r *round) visits() (steps []func(context.Context) error) {
 	if r.form == undescribed || r.lacksConsumers {
 		return nil
@@ -129,10 +131,9 @@ func (r *round) visitAsClassic(ctx context.Context) error {
 			return nil
 		}
 		if code == kerr.NotCoordinator.Code {
-			// NOT_COORDINATOR comes either from the broker, or from a kcoord sidecar of release e65fcdbe, which answers this
-			// request itself. In both cases the error can be ignored. With such a sidecar, the group can stay a consumer group,
-			// because its first classic member converts it. If the broker has sent the error, it will also refuse the commit that
-			// follows.
+			// The error can be ignored, whoever sent it. If the broker sent it, the broker will also refuse the commit that
+			// follows. Otherwise it comes from a kcoord sidecar of release e65fcdbe, which answers this request itself. The group
+			// can then stay a consumer group, because its first classic member converts it.
 			return nil
 		}
 		if code != kerr.InvalidSessionTimeout.Code {

@@ -17,9 +17,9 @@ const (
 	sweepCost  = 0.2 // cost of a round that only compares, relative to a write; low because comparisons are batched
 )
 
-// runBatch runs one round for each group, which compares the group's offsets with their copy at the broker. The outcome contains
-// the batch's cost, which counts against the mirror's rate limit. A round costs 1 for each 100 offsets, and at least 1. The cost
-// of a round that writes nothing is multiplied by quietCost.
+// runBatch runs one round for each group. A round is one attempt to copy the group's offsets to the broker. The outcome contains
+// the batch's cost, which counts against the mirror's rate limit. A round costs 1 for each 100 offsets, and at least 1. If the
+// round writes nothing, its cost is multiplied by quietCost.
 func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quietCost float64) outcome {
 	o := outcome{began: time.Now(), groups: len(groups)}
 	for _, r := range m.run(ctx, groups, p, m.own) {
@@ -40,14 +40,15 @@ func (m *Mirror) runBatch(ctx context.Context, groups []string, p purpose, quiet
 	return o
 }
 
-// pauseAfter returns the pause until the caller's next batch.
+// pauseAfter returns how long the caller must wait before it mirrors the next batch of groups. o is the outcome of the last
+// batch.
 func (m *Mirror) pauseAfter(o outcome, p purpose) time.Duration {
 	pause := time.Until(m.pacer.pay(o, m.config.Load().Rate))
 	if p != reset {
 		pause = max(pause, min(o.throttle, maxThrottle))
 	}
 	if o.failed > 0 && o.failed == o.groups && !p.isChange() {
-		return max(pause, minBackoff) // the brokers may be down
+		return max(pause, minBackoff) // all groups of the batch have failed, so the brokers may be down
 	}
 	return pause
 }
@@ -69,15 +70,16 @@ func (m *Mirror) drain(ctx context.Context, l *list, p purpose) {
 		if len(groups) < size {
 			pause = max(pause, min(poll, c.Interval))
 		}
-		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // retries do not count, because all their groups may be bypassed
+		isFruitless := p.isChange() && o.groups > 0 && o.done == 0 // never true for retries: they may all fail just because clients use their groups directly at the broker
 		if !isFruitless && !o.isSlow(c.Rate) {
 			m.queue.setOnTime(l, time.Now().Add(pause))
 		}
 	}
 }
 
-// runSweeps compares all groups with the broker's copies: after the start, after the mirror was turned on, and periodically.
-// While the mirror is off, sweeps are rare, and only expire the mirror's notes about deleted groups.
+// runSweeps runs the sweeps, which compare all groups with their copies at the broker. A sweep runs at startup, after the mirror
+// was turned on, and periodically. While the mirror is off, sweeps are rare. They then only expire the records (notes) that the
+// mirror keeps about deleted groups.
 func (m *Mirror) runSweeps(ctx context.Context) {
 	m.mustSweep.Store(true)
 	for last, delay := time.Now(), firstSweep; wait.Sleep(ctx, delay) == nil; delay = time.Second {
@@ -89,7 +91,7 @@ func (m *Mirror) runSweeps(ctx context.Context) {
 		}
 		if isUrgent := isOn && m.mustSweep.Swap(false); isUrgent || m.store.IsActive() && time.Since(last) >= pause {
 			if since := m.overflowed.Load(); isUrgent && since != nil {
-				m.unswept.CompareAndSwap(nil, since) // this sweep will find the changes that overflowed the queue
+				m.unswept.CompareAndSwap(nil, since) // the full queue has dropped changes; this comparison of all groups will find them
 				m.overflowed.Store(nil)
 			}
 			if isComplete := m.sweep(ctx, isOn, isUrgent); isUrgent && isComplete {
