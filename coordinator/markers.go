@@ -84,10 +84,10 @@ func (n *Node) explainMissing(req txn.Request, resp txn.Response) txn.Response {
 	return resp
 }
 
-// MissingMarker reports what the node knows about a producer's open transaction in a partition. Use it if the state of the
-// producer's transactional id does not list that partition. isDue means that the node will write the transaction's marker.
-// mayBeCommit means that a restore has left the outcome in doubt: the open transaction is either the one that the restored log
-// has committed, or a later one.
+// MissingMarker reports what the node knows about a producer's open transaction in a partition. It is meant for partitions that
+// kcoord's state of the transactional id does not list. isDue means that the node will write the transaction's marker.
+// mayBeCommit means that a restore has left the outcome in doubt: the restored log has a commit, but the open transaction may be
+// a later one.
 func (n *Node) MissingMarker(id txn.ProducerID, topic string, partition int32) (isDue, mayBeCommit bool) {
 	topics := txn.Topics{{Name: txn.NameInTxn(topic), Partitions: []int32{partition}}}
 	return n.comparison.AwaitsMarker(id, topics), n.comparison.MayHoldCommit(id, topics)

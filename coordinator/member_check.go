@@ -107,13 +107,13 @@ func logWithoutMember(log zerolog.Logger, w membercheck.Warning) {
 	}
 }
 
-// beginRefusal runs after a group has refused a transactional commit. It tells the group since when the producer may have been
-// reading records without committing its output. If beginRefusal fails, do not report the refusal to the client, so that the
+// beginRefusal runs after a group has refused a transactional commit. It sends the group the time from which the producer may
+// have read records without committing its output. If beginRefusal fails, the caller must not report the refusal, so that the
 // client sends its offsets again.
 func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	if since.IsZero() && r.ProducerID >= 0 {
-		// Use the time at which the producer started. If the history has no event for that, the time stays unknown. At worst,
-		// more records are then processed twice.
+		// Fall back to the time at which the producer started. If the history has no event for the start, the time stays unknown.
+		// An unknown time can at worst cause more records to be processed twice.
 		starts, _ := n.TxnHistory(n.ctx, r.TransactionalID, history.Query{Kinds: []history.Kind{history.ProducerStarted}, Last: 1})
 		if len(starts) > 0 && starts[0].Txn != nil {
 			since = starts[0].At.Add(-starts[0].Txn.SinceFirst)
@@ -125,9 +125,11 @@ func (n *Node) beginRefusal(r TxnCommit, since, lastCommit time.Time) error {
 	return err
 }
 
-// OffsetsBeforeRefusals reads from the history which offsets a group had before its first refused commits. The history is needed
-// only if another commit, such as an auto-commit, may have stored a transaction's offsets before kcoord refused that transaction.
-// In all other cases the result is nil. Pass the result to membercheck.Record.WayBack, as the argument earlier.
+// OffsetsBeforeRefusals reads from the history which offsets a group had before its first refused commits. Pass the result to
+// membercheck.Record.WayBack.
+//
+// The result is nil unless refused.IsPreceded is true. That field means that another commit, such as an auto-commit, may have
+// stored a transaction's offsets before kcoord refused the transaction.
 func (n *Node) OffsetsBeforeRefusals(ctx context.Context, id string, refused *membercheck.Record) (map[entity.TopicPartition]int64, error) {
 	if !refused.IsPreceded {
 		return nil, nil

@@ -38,7 +38,7 @@ func (n *Node) checkGuarded(ctx context.Context, id string, c *ownership.Commit)
 	if err != nil || !isRefused {
 		return firstCode(done), err
 	}
-	resp, _ := wait.Reply(ctx, func(reply func(txn.Response, error)) { n.Txn(refused, reply) }) // ignore errors, because the broker may own the id
+	resp, _ := wait.Reply(ctx, func(reply func(txn.Response, error)) { n.Txn(refused, reply) }) // ignore errors: this request can fail because the broker owns the transactional id
 	if done.Legacy == group.LegacyDenied {
 		noted, _ := resp.(txn.RefusalNoted)
 		err = n.beginRefusal(r, noted.Since, lastCommit)
@@ -62,8 +62,8 @@ func txnCommitOf(id string, c *ownership.Commit) TxnCommit {
 }
 
 // offsetsAtBroker returns a group's offsets at the broker, and an upper bound for the time of the group's latest commit. It omits
-// the offsets that kcoord's own account may not read. So if an operator resets the group after a refused commit, the omitted
-// partitions go back to the start of their logs.
+// the offsets that kcoord's own account may not read. So kcoord knows no safe offset for those partitions. If an operator resets
+// the group after a refused commit, they go back to the start of their logs.
 func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.TopicPartition]int64, time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, brokerWait)
 	defer cancel()
@@ -88,9 +88,9 @@ func (n *Node) offsetsAtBroker(ctx context.Context, id string) (map[entity.Topic
 	return committed, time.Now(), nil
 }
 
-// followGuarded updates some of the groups in a report: those that the broker owns and whose commits kcoord has refused. It
-// passes each group's current offsets at the broker to the group's shard. The shard then notices if an offset has moved beyond
-// its value from before the refusal, and the next report shows that.
+// followGuarded looks in a report for the groups that the broker owns and whose commits kcoord has refused. It passes each such
+// group's current offsets at the broker to the group's shard. The shard then notices if an offset has moved beyond its value from
+// before the refusal. That shows in the next report, not in the given one.
 func (n *Node) followGuarded(report membercheck.Report) {
 	for _, g := range report.Groups {
 		if !g.Refusals.IsGuarded || !g.Refusals.Passed.IsZero() {

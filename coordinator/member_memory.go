@@ -9,8 +9,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 )
 
-// memberMemory adds up the memory of the group members of all shards. Steps that run at the same time do not see each
-// other, so each can exceed the limit by one request.
+// memberMemory adds up the memory of the group members of all shards. Shards that handle requests at the same time do not see
+// each other's additions, so each shard can exceed the memory limit by one request.
 type memberMemory struct {
 	used     atomic.Int64
 	refusals chan group.Refusal // queued for the process's log, so that shards never wait for it; see type rebalances
@@ -18,8 +18,8 @@ type memberMemory struct {
 
 func (m *memberMemory) total() int { return int(m.used.Load()) }
 
-// counter returns the function that one shard calls after each step. The function's argument is nil if the shard has dropped its
-// machine.
+// counter returns a function that keeps one shard's part of the total up to date. The shard calls it after each call of its state
+// machine, and passes that machine. It passes nil if it has dropped the machine.
 func (m *memberMemory) counter() func(*group.Machine) {
 	counted := 0
 	return func(machine *group.Machine) {

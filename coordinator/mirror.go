@@ -138,9 +138,9 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	return g, nil
 }
 
-// goBack changes the offsets that the mirror is about to copy to the broker, for a group with refused commits. It lowers them to
-// their values from before the refusals. kcoord withholds the group's current offsets from consumers, but the broker would hand
-// them to any consumer.
+// goBack lowers the offsets that the mirror is about to copy to the broker, for a group with refused commits. It sets them to
+// their values from before the refusals. The current offsets could make a consumer skip records. kcoord withholds them from
+// consumers, but the broker would hand them out.
 func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group.OffsetChange) error {
 	earlier, err := s.n.OffsetsBeforeRefusals(s.n.ctx, id, held)
 	for i, o := range offsets {

@@ -39,8 +39,9 @@ type MoveOptions struct {
 	Kind   entity.Kind
 	To     ownership.Owner // Kcoord or Broker
 	DryRun bool            // only check the moves
-	// Force applies only to groups. With it, kcoord takes a group from the broker even if it may then refuse the group's
-	// transactional commits. It also gives a group back even if the application may have skipped the records of a refused commit.
+	// Force applies only to groups, and overrides two safety checks. kcoord takes a group from the broker even if kcoord might
+	// refuse the group's transactional commits afterwards. And it gives a group back even if the application may have skipped the
+	// records of a refused commit.
 	Force bool
 	// Now applies only to transactional ids. With it, a move does not wait until the producer is due to get a new producer id.
 	// The move waits only for the end of an open transaction, and a running producer gets one abortable error.
@@ -67,13 +68,14 @@ func (n *Node) Move(ctx context.Context, names []string, o MoveOptions, report f
 	return move(ctx, names, moves.GroupCommand{DryRun: o.DryRun, Force: o.Force}, report)
 }
 
-// GiveBackSoon starts to move a group back to the broker, because a transaction that the broker coordinates commits offsets to
-// the group. It does not wait, and does nothing if the move has already begun. If the move is refused, it logs that.
+// GiveBackSoon starts to move a group back to the broker. Call it when a producer commits offsets to the group, and the broker
+// owns that producer's transactional id. It does not wait, and does nothing if the move has already begun. If the move is
+// refused, it logs that.
 func (n *Node) GiveBackSoon(group string) { n.groupMover.GiveBackSoon(group) }
 
 // GiveBackEmpty moves a group back to the broker, so that it can become a streams or share group, and waits for the result. If
-// the group has members, it stays at kcoord, and isAtBroker is false. For a streams group, kcoord still checks afterwards that
-// transactional commits name a member.
+// the group has members, it stays at kcoord, and isAtBroker is false. After a streams group has moved, kcoord continues to check
+// that its transactional commits name a member.
 func (n *Node) GiveBackEmpty(ctx context.Context, group, newType string) (isAtBroker bool, err error) {
 	return n.groupMover.GiveBackEmpty(ctx, group, newType)
 }

@@ -62,9 +62,9 @@ type Options struct {
 	Brokers     marker.Brokers
 	// CoordinatorEpoch is sent with markers. It must be higher than at any earlier start.
 	CoordinatorEpoch int32
-	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. It
-	// must fail if the node is no longer the leader of its quorum. If this function is set, CoordinatorEpoch may be too low after
-	// a restore. If it is nil, the epoch is only incremented in memory.
+	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than its argument. It must
+	// fail if the node is no longer the leader of its quorum. The node uses it to correct a CoordinatorEpoch that is too low
+	// after a restore. If it is nil, the epoch is only incremented in memory.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	// PreviousEpoch is the latest coordinator epoch that was stored before this start, or 0 if it is unknown. If the brokers have
 	// a marker with a later coordinator epoch, the data must have been restored from an older copy.
@@ -141,7 +141,7 @@ type Node struct {
 
 	topics *topicids.Checker
 
-	// These slices have one element for each shard of transactional ids.
+	// These slices have one element for each transaction shard.
 	txns       shards.Txns
 	txnTallies []txnTally
 	txnCodecs  []*txnstate.Codec
@@ -339,8 +339,8 @@ func (n *Node) Close() {
 	n.releaseMachines()
 }
 
-// releaseMachines frees the memory of all groups and transactional ids. In a quorum, idle connections refer to the node
-// long after its term.
+// releaseMachines frees the memory of all groups and transactional ids. The garbage collector would not free it soon: in a
+// quorum, idle connections still refer to the Node long after its term as leader has ended.
 func (n *Node) releaseMachines() {
 	for i, s := range n.groups {
 		s.Look(func(shards.GroupMachine) { n.groupTallies[i].begin(nil) })

@@ -66,8 +66,8 @@ func (o *Output[Rec, Resp, Eff]) Reply(t Token, r Resp) {
 // Effect adds an effect.
 func (o *Output[Rec, Resp, Eff]) Effect(e Eff) { o.Effects = append(o.Effects, e) }
 
-// keptRecords is the number of records for which an empty output keeps memory. Steps with more records are rare, and
-// each shard has its own output.
+// keptRecords is the number of records for which an empty Output keeps memory. One call of a machine rarely writes more records,
+// and the kept memory adds up, because each shard has its own Output.
 const keptRecords = 1024
 
 // Reset empties the output, and releases its memory if that is large.
@@ -103,16 +103,17 @@ type Machine[Req, Rec, Resp, Eff any] interface {
 	// an open transaction), or the end of a transaction will change it. The shard loads such entities soon, and before any
 	// request about the whole shard.
 	Known(entity string, headers []Rec, pending bool) (load bool)
-	// Apply adds a record to the hard state. A control record changes all entities with pending records of its
-	// producer. These entities are always in memory. The caller reuses rec. The records of an entity that is being
-	// loaded come in several parts, with steps of other entities in between.
+	// Apply adds a record to the hard state, which is the state that records restore. A control record changes all entities that
+	// have pending records of its producer. These entities are always in memory. The caller reuses rec. While an entity is being
+	// loaded, its records come in several parts, and the machine may get calls for other entities in between.
 	Apply(offset storage.Offset, rec *Rec)
 	// Loaded is called after all records of an entity were applied. It restores the soft state and repeats effects that
 	// are not finished.
 	Loaded(now time.Time, entity string, out *Output[Rec, Resp, Eff])
 	// Unload removes a partly loaded entity from memory, after an error.
 	Unload(entity string)
-	// Handle decides on a request. A request without a reply in out is parked: a later step replies to its token.
+	// Handle decides on a request. If Handle puts no reply into out, the request is parked, and a later call of the machine
+	// replies to its token.
 	Handle(now time.Time, in Input[Req], out *Output[Rec, Resp, Eff])
 	// Limit returns the maximum size of a request's records as one batch, in bytes. For most requests of clients it is
 	// MaxBatch.
@@ -166,22 +167,22 @@ type Shifter interface {
 	Shift(by time.Duration)
 }
 
-// Historian is a Machine that writes history records (package history). These records come last in a step, and do not count
-// against Machine.Limit.
+// Historian is a Machine that writes history records (package history). In the output of one call, they follow all other records.
+// They do not count against Machine.Limit.
 type Historian interface {
-	// Opened is called with the end of the log, before the first step.
+	// Opened is called with the end of the log, before the machine handles any request or timer.
 	Opened(end storage.Offset)
 }
 
-// Admitter is a Machine whose entities may belong to the broker, and may have private records (package ownership). The
-// shard applies these records when it loads an entity.
+// Admitter is a Machine whose entities may belong to the broker. Besides Kafka's records, an entity may have private records,
+// which are kcoord's own (package ownership). The shard applies the private records when it loads the entity.
 type Admitter[Req any] interface {
 	// Admit returns nil if the request may be passed to Handle. Otherwise it returns an error from ownership.State.Admit. The
 	// request's entity is in memory when Admit is called. Admit changes only soft state.
 	Admit(now time.Time, req Req) error
 	// Owns reports whether the machine currently coordinates an entity. That requires that the entity has members or records in
 	// Kafka's format, and is not moving to another owner. The entity need not be in memory. If the result is false, loading the
-	// entity reads only kcoord's private records.
+	// entity reads only kcoord's own records, and none in Kafka's format.
 	Owns(entity string) bool
 }
 

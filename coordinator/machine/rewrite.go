@@ -40,8 +40,7 @@ func (r *Rewritten) Count(tombstone bool) {
 }
 
 // RewriteOrphans handles a Rewrite of records that belong to no group or transactional id. No other request writes such records,
-// so none of them can be obsolete. The argument exactly is a function that builds a record from the given bytes, without changing
-// them.
+// so none of them can be obsolete. The callback "exactly" must build a record from the given bytes, without changing them.
 func RewriteOrphans[Rec, Resp, Eff any](r Rewrite, exactly func(key, value []byte) Rec, out *Output[Rec, Resp, Eff]) (done Rewritten) {
 	for _, replacement := range r.Records {
 		out.Record(exactly(replacement.Key, replacement.Value))

@@ -79,7 +79,7 @@ func (l *Looker) Start(look txn.Look) {
 	}
 }
 
-// sweep runs the queued looks until there are none.
+// sweep runs the queued searches for late records until the queue is empty.
 func (l *Looker) sweep() {
 	for {
 		l.mu.Lock()
@@ -108,9 +108,10 @@ func (l *Looker) IsLooking(id string) bool {
 	return l.running[id] > 0
 }
 
-// run searches for late records in two steps. First, for each producer that the broker coordinates, it asks the broker which
-// partitions are in the producer's current transaction. Then it asks the partitions for open records. No transaction can add the
-// searched partitions between the two steps, because they are marked as possibly holding late records.
+// run searches for late records in two steps. The first step is for producers whose coordinator is the broker: run asks the
+// broker which partitions are in each producer's current transaction. In the second step, it asks the partitions for open
+// records. No transaction can add the searched partitions between the two steps, because they are marked as possibly holding late
+// records.
 func (l *Looker) run(batch []txn.Look) {
 	results, asked := make([]txn.Looked, len(batch)), make([]txn.Topics, len(batch))
 	var asking errgroup.Group
@@ -180,8 +181,9 @@ func (l *Looker) report(result txn.Looked) {
 	}
 }
 
-// judge uses the survey of producers to sort the partitions in asked into three lists of the result: Clean, Open and Past. If the
-// producer's epoch has ended, judge also aborts the producer's open records in these partitions.
+// judge classifies each partition that was asked for late records. Based on the survey of producers, it adds the partition to
+// result.Clean, result.Open or result.Past, or to none if the outcome is unknown. If the producer's epoch has ended, judge also
+// aborts the producer's open records in these partitions.
 func (l *Looker) judge(result txn.Looked, asked txn.Topics, survey marker.Survey) txn.Looked {
 	look := result.Look
 	ctx, cancel := context.WithTimeout(l.ctx, lookTimeout)

@@ -30,9 +30,9 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 	case txn.Init:
 		return diskspace.Full
 	case txn.AddPartitions, txn.AddOffsets, txn.AddImplicit, txn.BeginOffsets:
-		// If the transaction is already open, accept these requests until the disk is even fuller. The Java producer cannot abort
-		// while it retries a refused request. So after a refusal its transaction would time out, and the producer would be
-		// fenced.
+		// An open transaction may add partitions and offsets until the disk is even fuller. If kcoord refused such a request, the
+		// Java producer would retry it, and could not abort meanwhile. So its transaction would time out, and the producer would
+		// be fenced.
 		if id, _ := r.(txn.Request).Entity(); isOngoing(id) {
 			return diskspace.Scarce
 		}
@@ -41,7 +41,7 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 		return diskspace.Scarce
 	case group.SetOffsets:
 		origin := history.OriginOf(history.Reset, r.By != history.Actor{}, r.Detail)
-		if origin != history.NewerAtBroker { // NewerAtBroker is refused last: a restored group cannot be read or deleted before that write
+		if origin != history.NewerAtBroker { // a restored group cannot be read or deleted until its NewerAtBroker offsets are written, so refuse those last
 			return diskspace.Full
 		}
 		return diskspace.Blocked

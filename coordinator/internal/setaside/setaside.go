@@ -29,10 +29,10 @@ type Topic struct {
 	ID   [16]byte
 }
 
-// LabelPrefix begins the label of each private record that holds set-aside offsets.
+// LabelPrefix begins the label of each record that holds set-aside offsets.
 const LabelPrefix = "setaside."
 
-// Label returns the label of the topic's private record.
+// Label returns the label of the record that holds a group's set-aside offsets of this topic.
 func (t Topic) Label() string { return LabelPrefix + string(t.ID[:]) + t.Name }
 
 // ParseLabel is the reverse of Topic.Label. It returns false for the labels of other records.

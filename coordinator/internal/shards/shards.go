@@ -99,7 +99,8 @@ func (s Set[Req, Rec, Resp, Eff]) AdjustAll(change func(partition int, m machine
 	adjusting.Wait()
 }
 
-// Look calls see between two steps of a shard of groups. It returns shard.ErrLoading if the shard is not open.
+// Look passes the state machine of a group shard to a callback, at a moment when the shard does not use the machine. It returns
+// shard.ErrLoading if the shard is not open.
 func Look(s Group, see func(*group.Machine)) error {
 	err := shard.ErrLoading
 	s.Look(func(m GroupMachine) {

@@ -49,8 +49,8 @@ func (c *Checker) SawDeletion(name string) bool {
 }
 
 // An absence is a record in topicShard about a topic that seems deleted, but may still exist. It holds the id of the latest topic
-// with that name. Its value is a storedTopic, whose field until is the time at which the absence began. The record is deleted
-// together with the topic's mark (see marks.go).
+// with that name. Its value is a storedTopic, in which "until" is the time at which the absence began. The absence is deleted
+// together with the topic's mark, which is the record that groups may keep hidden offsets of the topic (see marks.go).
 
 // absenceKeyPrefix is followed by the topic's name.
 const absenceKeyPrefix = "kcoord.absent."
@@ -82,8 +82,8 @@ func (l *topicLog) noteAbsences(ids map[string][16]byte) error {
 	return nil
 }
 
-// endAbsence deletes the record that a topic is absent, unless the record has the topic id keep. If the write fails, the next
-// sync reports it.
+// endAbsence deletes the record that a topic is absent. It keeps a record whose topic id equals the argument keep. If the write
+// fails, the next sync reports it.
 //
 // REQUIRES: mu held.
 func (l *topicLog) endAbsence(name string, keep [16]byte) {

@@ -85,9 +85,9 @@ type Checker struct {
 	stopped  chan struct{}      // closed when Run returns
 	rareLog  zerolog.Logger     // writes one line a minute
 
-	// changing is a lock. It is held from the decision to remove offsets or to put them back, until the ids and marks are stored.
-	// It is a channel because its holder waits for the brokers, and fake time in tests would stand still while a goroutine waits
-	// for a mutex.
+	// changing is a lock. It is held from the decision to remove offsets or to put them back, until the outcome is stored in the
+	// topic log. It is a channel, because fake time in tests stands still while a goroutine waits for a mutex. That matters
+	// because the lock's holder waits for the brokers.
 	changing chan struct{}
 }
 
@@ -200,7 +200,7 @@ func (c *Checker) checkTopics(ctx context.Context) error {
 		if !c.stored.see(cluster, name, id) {
 			replaced[name] = id
 		} else if stored, _ := c.stored.get(name); lacksIDs && stored.until < c.opened.UnixMilli() {
-			c.stored.extend(name, began) // offsets that an earlier release has accepted also belong to the stored id
+			c.stored.extend(name, began) // the id is unchanged, so it also covers the offsets that an earlier release of kcoord has accepted
 		}
 	}
 	for _, name := range c.stored.namesExcept(ids) {
@@ -249,8 +249,8 @@ func (c *Checker) whereConfirmed(ctx context.Context, ids map[string][16]byte, c
 	return err
 }
 
-// Await fails if a request uses a topic whose stored offsets belong to an earlier topic of the same name. Before it fails, it
-// waits for the checker to compare the topics again.
+// Await checks that the offsets stored under a request's topic names do not belong to earlier topics of the same names. If they
+// do, it asks the checker to compare the topic ids again, and waits up to topicWait. It fails if the mismatch remains.
 func (c *Checker) Await(req group.Request) error {
 	return c.await(func() bool { return c.o.Topics == nil || c.hasStoredTopics(req) })
 }
@@ -319,9 +319,9 @@ func (c *Checker) isStoredTopic(name string, id [16]byte, deadline *time.Time) b
 	return c.stored.see(c.o.Topics.ClusterID(), name, id) && !c.stored.isSetAside(name, id)
 }
 
-// findTopicID returns the current id of a topic. If offsets may be stored under the name, it asks the brokers, because a new
-// topic may have just taken that name. Otherwise it returns the cached id. The first lookup of a request sets the deadline for
-// all of its lookups.
+// findTopicID returns the current id of a topic. If kcoord is sure to have no offsets for the name, it returns the cached id.
+// Otherwise it asks the brokers, because the topic may have just been recreated, and the offsets would then belong to the old
+// topic. The first lookup of a request sets the deadline for all of its lookups.
 func (c *Checker) findTopicID(name string, deadline *time.Time) ([16]byte, error) {
 	if _, isStored := c.stored.get(name); !isStored && !c.stored.hasMarks(name) {
 		return c.o.Topics.ID(name), nil

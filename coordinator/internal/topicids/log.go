@@ -20,8 +20,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// topicShard holds one record for each topic name, the marks (see marks.go) and the absences (see absent.go). Kafka's clients
-// never see it.
+// topicShard holds one record for each topic name. It also holds records about topics that seem deleted: see marks.go and
+// absent.go. Kafka's clients never see this shard.
 const topicShard = upgrade.LedgerShard - 1
 
 // topicKeyPrefix does not begin with one of Kafka's record types, so indexes assign the records to no group or transactional id.
@@ -30,9 +30,9 @@ const topicKeyPrefix = "kcoord.topic."
 // storedTopic records the topic id for a topic name. Offsets whose own records have no topic id count as offsets of this topic.
 type storedTopic struct {
 	id [16]byte
-	// until is the latest commit time of the offsets that are known to belong to this id, in Unix milliseconds. Later offsets may
-	// belong to a newer topic of the same name. An earlier release of kcoord may have accepted them, for example as the leader
-	// during a rolling upgrade.
+	// until is the latest commit time of the offsets that are known to belong to this id, in Unix milliseconds. Offsets that were
+	// committed later may belong to a newer topic of the same name. Such offsets can come from an earlier release of kcoord, for
+	// example if it was the leader during a rolling upgrade.
 	until   int64
 	cluster string
 
@@ -52,8 +52,9 @@ func decodeTopic(value []byte) (t storedTopic, ok bool) {
 	return storedTopic{id: [16]byte(value), until: int64(binary.BigEndian.Uint64(value[16:])), cluster: string(value[24:])}, true
 }
 
-// topicLog is the log of topicShard. Only the writes of new ids and of marks wait for a sync and report errors. If any other
-// record is lost, offsets of a deleted topic may stay, but none is deleted wrongly.
+// topicLog is the log of topicShard. Only two kinds of writes wait for a sync and report errors: new topic ids, and the marks
+// that say which topics have set-aside offsets. If any other record is lost, offsets of a deleted topic may stay, but no offset
+// is deleted wrongly.
 type topicLog struct {
 	backend storage.Backend
 
@@ -62,7 +63,7 @@ type topicLog struct {
 	end       storage.Offset // the offset after the last appended record; unlike log.End, it does not go back after a failed write
 	durable   *wait.Durable[storage.Offset]
 	byName    map[string]storedTopic
-	marks     map[string][][16]byte     // the marked ids of each name
+	marks     map[string][][16]byte     // by topic name: the topic ids whose offsets may be set aside; see marks.go
 	absent    map[string]storedTopic    // see absent.go
 	forgotten map[string]forgottenTopic // only in memory
 }
@@ -216,7 +217,7 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	defer l.mu.Unlock()
 	next := map[string]storedTopic{}
 	for name, id := range ids {
-		l.endAbsence(name, l.byName[name].id) // delete the absence record of an earlier topic with this name
+		l.endAbsence(name, l.byName[name].id) // if an earlier topic with this name is recorded as absent, delete that record
 		var value []byte
 		if id != ([16]byte{}) {
 			next[name] = storedTopic{id: id, until: time.Now().UnixMilli(), cluster: cluster, isCurrent: true}
@@ -238,8 +239,9 @@ func (l *topicLog) replace(cluster string, ids map[string][16]byte) error {
 	return nil
 }
 
-// topicCodec tells the topic log about each offset that is written without a topic id. That includes the offsets that a downgrade
-// rewrites. The topic log appends its record just before the offset's record, so the two normally share a sync.
+// topicCodec tells the topic log about each offset that is written without a topic id, including the offsets that a downgrade
+// rewrites. The topic log then records that the offset belongs to the stored topic id. It appends this record just before the
+// offset is appended, so the two normally share a sync.
 type topicCodec struct {
 	*state.Codec
 	topics *topicLog

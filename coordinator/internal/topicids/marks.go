@@ -62,8 +62,8 @@ func (l *topicLog) markSetAside(ids map[string][16]byte) error {
 func (l *topicLog) unmarkSetAside(topics []setaside.Topic) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// Delete the marks from memory even if the write fails, because their tombstones may be durable anyway. The next removal of
-	// offsets writes the marks again.
+	// A mark says that groups may keep hidden offsets of a topic. Delete the marks from memory even if the write fails, because
+	// their tombstones may be durable anyway. The next removal of offsets writes the marks again.
 	for _, t := range topics {
 		if l.absent[t.Name].id == t.ID {
 			l.endAbsence(t.Name, [16]byte{})

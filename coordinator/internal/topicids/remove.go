@@ -68,7 +68,7 @@ func (c *Checker) removeOffsets(topics map[string][16]byte, until map[string]tim
 	if c.o.Topics == nil {
 		return offsets, nil
 	}
-	if hasPending { // keep the ids of absent topics, or a new topic with the same name would inherit the remaining offsets
+	if hasPending { // some offsets remain, so keep the stored ids of absent topics; otherwise a new topic with the same name would inherit these offsets
 		for name, newID := range req.Topics {
 			if newID == [16]byte{} {
 				c.stored.noteRemoved(name)
@@ -86,7 +86,7 @@ func (c *Checker) removeInShard(s shards.Group, req setaside.Remove) (done setas
 	}
 	absent := maps.Clone(req.OldIDs)
 	maps.DeleteFunc(absent, func(name string, id [16]byte) bool {
-		isDecided := c.stored.isSetAside(name, id) // an earlier leader may have set the offsets aside, and seen the deletion
+		isDecided := c.stored.isSetAside(name, id) // an earlier leader may have seen the topic's deletion, and already set its offsets aside
 		return isDecided || req.Topics[name] != [16]byte{} || c.o.Topics.SawDeletion(id)
 	})
 	if err := c.stored.noteAbsences(absent); err != nil {

@@ -42,7 +42,7 @@ type Comparison struct {
 	restored []atomic.Int64  // by shard: the log's end at the latest restore
 	retiring sync.Mutex      // held by RetireProducers
 	noted    atomic.Bool     // true once RetireProducers has handled a restore in this run
-	proof    string          // the evidence of a restore; kept for retries, because retiring an id destroys it
+	proof    string          // the evidence of a restore; kept for retries, because retiring the producer ids destroys the evidence
 	froze    chan struct{}   // RetireProducers signals it, so that Run resolves the restored transactions
 	surveyor marker.Surveyor // nil: the brokers cannot be asked
 

@@ -19,8 +19,8 @@ type InDoubt struct {
 	TransactionalID string // empty if the log lacks the producer id
 	Producer        txn.Producer
 	Topics          txn.Topics
-	// MayBeCommit is true if the log had a commit for one of the partitions, or if another partition may already have received
-	// the transaction's marker.
+	// MayBeCommit is true if there is a sign that the transaction was committed. Either the restored log had a commit for one of
+	// the partitions in Topics, or a partition outside Topics may already have received the transaction's marker.
 	MayBeCommit bool
 }
 
@@ -71,7 +71,7 @@ func (c *Comparison) SearchDoubts(ctx context.Context) (Search, error) {
 
 func (c *Comparison) suspects(survey marker.Survey) map[txn.ProducerID]InDoubt {
 	ids := map[txn.ProducerID]string{}
-	logged, _ := c.loggedProducers() // the producers of an unreadable shard merely become suspects too
+	logged, _ := c.loggedProducers() // ignore unreadable shards: their open transactions are then merely reported as suspects too
 	for _, l := range logged {
 		ids[l.ID] = l.TransactionalID
 	}
@@ -109,14 +109,14 @@ func mayHaveMarker(seen []marker.PartitionState) bool {
 	return earliestOpen < latest
 }
 
-// ConfirmDoubts stores some open transactions as being in doubt, after the caller has confirmed that no coordinator knows them.
-// isComplete ends the search of SearchDoubts. Set it only if all partitions have answered, and every other suspect is known to
-// some coordinator.
+// ConfirmDoubts stores some open transactions as being in doubt, so that an operator must commit or abort them. The caller must
+// have confirmed that no coordinator knows them. If isComplete is true, SearchDoubts stops looking for further candidates. Set it
+// only if all partitions have answered, and some coordinator knows each remaining transaction in Search.Suspects.
 func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
 	for _, x := range confirmed {
-		topics := x.Topics.Without(c.unwritten.topicsOf(x.Producer.ID, markerDue, markerRestored, markerInDoubt)) // another caller may have stored some
+		topics := x.Topics.Without(c.unwritten.topicsOf(x.Producer.ID, markerDue, markerRestored, markerInDoubt)) // skip the partitions that another caller has already stored
 		if err := c.unwritten.put(x.unwrittenMarker(state.Ongoing).as(markerInDoubt, topics)); err != nil {
 			return err
 		}
@@ -158,8 +158,9 @@ func (c *Comparison) MayHoldCommit(id txn.ProducerID, topics txn.Topics) bool {
 	})
 }
 
-// forgetEnded finds the partitions in which another tool has ended a transaction in doubt, and marks them as settled. The tool
-// may have committed the transaction. So forgetEnded sets MayBeCommit for the producer's remaining partitions.
+// forgetEnded checks the transactions in doubt, whose decisions a restore may have lost. If another tool has ended such a
+// transaction in some partitions, forgetEnded marks these partitions as settled. It also sets MayBeCommit for the remaining
+// partitions, because the tool may have committed the transaction.
 func (c *Comparison) forgetEnded(survey marker.Survey) {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
@@ -171,6 +172,6 @@ func (c *Comparison) forgetEnded(survey marker.Survey) {
 		}
 		x.MayBeCommit = true
 		m := x.unwrittenMarker(state.Ongoing)
-		_ = c.unwritten.put(m.as(markerInDoubt, x.Topics.Without(ended)), m.as(markerSettled, ended)) // after an error, the next survey tries again
+		_ = c.unwritten.put(m.as(markerInDoubt, x.Topics.Without(ended)), m.as(markerSettled, ended)) // after an error, the next call tries again
 	}
 }

@@ -61,8 +61,8 @@ func (e *evidence) endedEpoch() bool {
 	return e.status().Aborted() && e.latestEpoch() > e.logged.Latest && !e.provesRestore()
 }
 
-// suggestsRestore reports whether the log may lack transactions of this producer. Unless provesRestore is also true, that says
-// nothing about other producers.
+// suggestsRestore reports whether the log may lack transactions of this producer. A true result says nothing about other
+// producers, unless provesRestore is also true.
 func (e *evidence) suggestsRestore() bool {
 	if e.latestEpoch() > e.logged.Latest {
 		return !e.endedEpoch()
@@ -72,8 +72,8 @@ func (e *evidence) suggestsRestore() bool {
 	})
 }
 
-// wasExamined reports whether an earlier comparison with the brokers has retired the producer id. If so, any transaction of that
-// producer that is still open needs an operator's decision.
+// wasExamined reports whether an earlier comparison with the brokers has retired the producer id. If so, kcoord has no decision
+// left to apply, so an operator must commit or abort any transaction of that producer that is still open.
 func (e *evidence) wasExamined() bool {
 	return e.logged.Producer.Epoch.Fences() && e.status() != state.Empty
 }

@@ -32,8 +32,8 @@ type VanishedTopics interface {
 	SawDeletion(name string) bool
 }
 
-// NoteMissing stores the markers for the partitions in r, so that they can be written later. They cannot be written now, because
-// the brokers no longer list these partitions. NoteMissing must succeed before r is passed to the shard.
+// NoteMissing handles a report that the brokers no longer list some partitions of a transaction. It stores the markers for these
+// partitions, so that they can be written later. NoteMissing must succeed before the report is passed to the shard.
 func (c *Comparison) NoteMissing(r txn.PartitionsDeleted, vanished VanishedTopics) error {
 	x, err := c.explain(r.TransactionalID)
 	status, _ := state.StatusOf(x.Status)
@@ -109,8 +109,8 @@ func (c *Comparison) AwaitsMarker(id txn.ProducerID, topics txn.Topics) bool {
 }
 
 // followMissing writes the stored markers of missing partitions when these partitions return. It runs until the context ends. A
-// producer may use such a partition again only after its marker is recorded as settled. Only this goroutine records that, so it
-// cannot send a marker after the producer has resumed.
+// producer may use a returned partition again only after the partition's marker is recorded as settled. Only this goroutine
+// settles these markers, so it cannot send one after the producer has resumed.
 func (c *Comparison) followMissing(ctx context.Context) {
 	for pause := lookupPause; ; pause = min(pause+lookupPauseStep, maxLookupPause) {
 		if err := c.markReturned(ctx); err != nil && ctx.Err() == nil {
@@ -197,9 +197,9 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 		}
 		m.Topics = state.TopicsOf(led...)
 		if x.Producer.ID == m.Producer.ID {
-			// Leave out the partitions of the producer's logged transaction, because that transaction writes its own markers. The
-			// logged transaction may be later than m's transaction. That can happen if a node with an older release was the
-			// leader in between.
+			// Leave out the partitions of the transaction that kcoord's log has for this producer, because that transaction
+			// writes its own markers. It may be later than the transaction of the stored marker m. That can happen if a node with
+			// an older release was the leader in between.
 			m.Topics = m.Topics.Without(x.Topics)
 		}
 		if len(m.Topics) > 0 {
@@ -212,8 +212,9 @@ func (c *Comparison) returnedMarkers(ctx context.Context) (returned []unwrittenM
 // sendMarkers sends a stored marker to partitions that were missing and have returned. It skips a topic that was deleted and
 // created again, because after a marker the new topic would refuse the producer's next sequence number.
 //
-// A topic counts as new if its partitions do not know the producer. But the same is true of an old topic to which an aborted
-// transaction wrote no records. So an abort marker is still sent if the topic id is unchanged. That marker fences late requests.
+// For a commit, a topic counts as recreated if its partitions do not know the producer. For an abort, the topic id must differ
+// too, because an aborted transaction may have written no records to the old topic. That topic still needs the marker, which
+// fences late requests.
 func (c *Comparison) sendMarkers(m unwrittenMarker, survey marker.Survey, routes map[string]marker.Route) error {
 	known, _ := partitionsOf(survey.Producers[m.Producer.ID])
 	var replaced txn.Topics
@@ -246,7 +247,7 @@ func (c *Comparison) judgeReturned(m unwrittenMarker, survey marker.Survey) erro
 		e.unseen = m.Topics
 	}
 	if silent := m.Topics.Without(survey.Answered).Without(e.unseen); len(silent) > 0 {
-		return nil // a silent partition may hold the only marker of a commit, so ask again at the next lookup
+		return nil // a partition that has not answered may hold the only marker of a commit, so ask again at the next lookup
 	}
 	m.MayHaveMarker = m.MayHaveMarker || e.mayHaveEndedPartly()
 	known, open := partitionsOf(e.seen)

@@ -51,8 +51,8 @@ func (c *Comparison) UnmarkedCommits() (commits []UnmarkedCommit) {
 // MissingOutputs implements marker.Options.MissingOutputs.
 func (c *Comparison) MissingOutputs(a txn.Attempt) (partitions []string) {
 	for _, m := range c.unwritten.of(a.Producer.ID) {
-		// The time of the decision identifies the commit. But that time changes if the producer id is retired. In that case any
-		// commit of the producer id matches, because no later transaction can use it.
+		// Match the stored commit with the attempt by the time of the decision. Retiring a producer id changes that time. So for
+		// a retired id, accept any of its commits. This is safe because no later transaction can use the id.
 		if m.Commit != nil && (m.Commit.Decided.UnixMilli() == a.Decided.UnixMilli() || a.Producer.Epoch.Fences()) {
 			partitions = append(partitions, partitionNames(c.awaitedOutputs(m))...)
 		}

@@ -32,8 +32,8 @@ func (c *Comparison) compare(ctx context.Context) error {
 		}
 		cases, _ = c.casesOf(logged, survey)
 	}
-	// Raise the coordinator epoch only after the producers are retired. If kcoord's coordinator epoch is below the one in the
-	// brokers' markers, that proves a restore. Raising the epoch destroys this proof.
+	// A marker with a coordinator epoch above kcoord's proves a restore, and raising kcoord's epoch destroys this proof. So raise
+	// the epoch only after the producers are retired. Otherwise a crash in between could hide the restore.
 	if err := c.o.Markers.ExceedEpoch(latestCoordinatorEpoch(logged, survey)); err != nil {
 		return err
 	}
@@ -156,8 +156,8 @@ func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence
 	return ""
 }
 
-// resolve acts on the evidence about one transactional id. The result waits is true if its transaction must keep waiting for an
-// answer of its partitions.
+// resolve acts on the evidence about one transactional id. It returns true if the id's transaction must keep waiting, because
+// some of its partitions have not answered.
 func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err error) {
 	x := e.logged
 	switch unlogged := e.unlogged(); {
@@ -190,8 +190,8 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	if err != nil {
 		return err
 	}
-	// A missing partition may hold the open transaction with the logged epoch. If another partition has seen a later epoch, that
-	// partition may already have received the transaction's marker.
+	// A missing partition may hold the open transaction with the logged epoch. That transaction may be partly ended if any other
+	// partition has seen a later epoch, because the epoch may come from the transaction's marker.
 	missing.MayHaveMarker = logged.MayHaveMarker || e.some(func(p marker.PartitionState) bool {
 		return p.Epoch > e.logged.Producer.Epoch && !p.Epoch.Fences()
 	})

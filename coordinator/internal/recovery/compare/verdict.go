@@ -37,10 +37,10 @@ func (e *evidence) isDecided(p marker.PartitionState) bool {
 		return false
 	}
 	if p.Epoch < e.logged.Latest {
-		return true // the decision's marker would have raised the partition's epoch, so no later transaction has begun
+		return true // the partition lacks the logged decision's marker, which would have raised its epoch, so it holds no later transaction
 	}
-	// In transaction version 1, the producer's next transaction has the same epoch. But that transaction begins only after a
-	// marker, so the partition must have none yet.
+	// In transaction version 1, the producer's next transaction has the same epoch as the logged one. But it begins only after a
+	// marker. So the open transaction is certainly the logged one only if the partition has no marker of this producer yet.
 	return p.Epoch == e.logged.Producer.Epoch && e.logged.Version < 2 && p.CoordinatorEpoch < 0
 }
 

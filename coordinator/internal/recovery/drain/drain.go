@@ -87,7 +87,8 @@ func (d *Drainer) Prepare(index int, m *txn.Machine) {
 	}
 }
 
-// Check returns ErrHeld for a write during a drain. The shard must call it in the step that would admit the write.
+// Check returns ErrHeld for a write during a drain. The shard must call Check and admit the write in a single step, with no other
+// request in between.
 func (d *Drainer) Check(req txn.Request) error {
 	switch req.(type) {
 	case txn.BeginWrite, txn.BeginOffsets, txn.AddImplicit:
@@ -137,7 +138,7 @@ func (d *Drainer) run(waiting, holding context.Context, drained, stored chan<- s
 	close(stored)
 	<-holding.Done()
 	for d.closing.Err() == nil {
-		if d.store(nil) == nil { // delete the proof even if storing it failed, because it may be on disk anyway
+		if d.store(nil) == nil { // delete the drain's result even if storing it failed, because it may be on disk anyway
 			d.isHolding.Store(false)
 			return
 		}

@@ -52,9 +52,11 @@ func recordOf(value []byte) storage.Record {
 	return storage.Record{Key: []byte(proofKey), Value: value, Time: time.Now()}
 }
 
-// take returns the stored proof, or nil, and deletes it. A proof is valid only for the next coordinator epoch, so normally no
-// later start could use it anyway. The deletion is a precaution, because epochs can repeat if the file that stores them is lost.
-// take does not wait for a sync.
+// take reads and deletes the proof, which is the stored list of producers whose records may still reach the brokers. It returns
+// nil if there is no proof, and does not wait for a sync.
+//
+// The deletion is a precaution. A proof is valid only for the next coordinator epoch, so normally no later start could use it.
+// But epochs can repeat if the file that stores them is lost.
 func (d *Drainer) take() (p *proof, _ error) {
 	log, err := d.o.Backend.Open(proofShard, func(storage.Offset, error) {})
 	if err != nil {

@@ -27,7 +27,8 @@ type Options struct {
 	Commits *commitlog.Log
 	Owners  *owners.Owners
 	Mirror  *mirror.Mirror
-	// Group and Txn send a request to the shard of its group or transactional id, even if the broker owns that group or id.
+	// Group and Txn send a request to the shard of the group or transactional id that the request names. They do so even if the
+	// broker owns that group or id.
 	Group func(group.Request) (group.Response, error)
 	Txn   func(txn.Request) (txn.Response, error)
 	// AwaitTopics fails if a request names a recreated topic while groups still have offsets of the old topic.
@@ -47,8 +48,8 @@ type Comparer struct {
 	warnedAt sync.Map // maps each warning message to the time.Time at which it was last logged
 }
 
-// Around returns a Mover for the groups or for the transactional ids. It handles this package's phases itself, and passes all
-// others to the argument moves.
+// Around wraps the Mover of the groups or of the transactional ids. The returned Mover handles this package's phases itself, and
+// passes all other phases to the wrapped one.
 func (c *Comparer) Around(kind entity.Kind, moves ownership.Mover) ownership.Mover {
 	return mover{c, kind, moves}
 }
@@ -136,7 +137,7 @@ func (c *Comparer) mayHaveNames(ctx context.Context, kind entity.Kind) (bool, er
 		return false, err
 	}
 	may := !errors.Is(err, kerr.UnknownTopicOrPartition)
-	if !may { // other implementations of Kafka's protocol have no such internal topic, so list the ids instead
+	if !may { // other implementations of Kafka's protocol lack the internal topic even if they have groups or transactional ids, so list the ids
 		all, err := c.Owners.Cluster.Each(ctx, cluster.ListRequest(kind))
 		if err != nil && !errors.Is(err, cluster.ErrUnsupported) {
 			return false, err

@@ -103,8 +103,8 @@ func (c *Comparer) continueFrom(ctx context.Context, name entity.Name, there []c
 }
 
 // findNewer returns the broker's offsets that are newer than the restored ones. If it cannot tell which offset is newer, it
-// prefers the lower one, because that skips no record. If mayReplace is false, the mirror must treat the broker's other offsets
-// as the commits of a client that bypasses kcoord.
+// prefers the lower one, because that skips no record. mayReplace is about the broker's offsets that findNewer does not return.
+// If it is false, the mirror must treat them as the commits of a client that bypasses kcoord.
 func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup, there []cluster.Offset, p past) (newer []cluster.Offset, mayReplace bool, err error) {
 	differing := slices.DeleteFunc(slices.Clone(there), func(o cluster.Offset) bool { return offsetIn(own.offsets, o) == o.Offset })
 	if len(differing) == 0 {
@@ -114,13 +114,15 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	const seemsOlder = "the broker's higher offsets of a restored group seem older than the restored log, and do not count: the group was bypassed, or the clocks differ"
 	isNotLower := func(o cluster.Offset) bool { return o.Offset >= offsetIn(own.offsets, o) }
 	if mirror.WasBypassed(own.Record) {
-		// An offset that has changed at the broker since the bypass has two possible sources: the client that bypassed kcoord, or
-		// a reset after the operator had ended the bypass. So take only the lower offsets.
+		// A client has bypassed kcoord and committed directly at the broker. An offset that has changed there since then may come
+		// from that client. It may also come from a reset, after the operator had ended the bypass. The source is unknown, so
+		// take only the lower offsets, which skip no record.
 		c.audit(zerolog.WarnLevel, name).Msg(wasBypassed)
 		return slices.DeleteFunc(mirror.SinceBypass(own.Record, differing), isNotLower), false, nil
 	}
-	// Compare the broker's commit time with the later of two times: the group's latest commit, and the mirror's latest write. The
-	// mirror's write can come after that commit, and still carry an older offset.
+	// The broker's offsets can be old even if they were committed after the group's latest commit at kcoord, because the mirror
+	// may have copied an older offset late. So compare the broker's commit time with the later of two times: the group's latest
+	// commit, and the mirror's latest write.
 	committed := later(own.Committed, mirror.WrittenBefore(own.Record))
 	unnoted := mirror.Unnoted(own.Record, own.offsets, there)
 	if p.isLatest && len(unnoted) == 0 {
@@ -139,7 +141,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	case err == nil && committedThere.Before(committed):
 		isImported := own.Record == nil && !c.Mirror.IsTurnedOn()
 		isOlderCopy := len(unnoted) == 0 && mirror.MayBeNoted(own.Record, committedThere)
-		if isImported || isOlderCopy { // taking the lower offsets would repeat records after every restore, even with correct clocks
+		if isImported || isOlderCopy { // the broker's offsets seem outdated; taking them would make consumers repeat records after every restore, even with correct clocks
 			c.warn(name, nil, "kcoord keeps the restored offsets of this group, because the broker's seem older: if you have reset groups since the backup, check their offsets")
 			return nil, true, nil
 		}
@@ -150,7 +152,7 @@ func (c *Comparer) findNewer(ctx context.Context, name entity.Name, own ownGroup
 	case err == nil && committedThere.Before(p.servedUntil) && hasHigher:
 		c.audit(zerolog.WarnLevel, name).Msg(seemsOlder)
 		return skipNothing, false, nil
-	case err == nil: // a lower offset counts even if the mirror's record lists it, because a reset may have returned to it
+	case err == nil: // also take a lower offset that the mirror itself once wrote, because a reset may have returned to that offset
 		return slices.DeleteFunc(differing, func(o cluster.Offset) bool { return offsetIn(unnoted, o) < 0 && isNotLower(o) }), true, nil
 	case !errors.Is(err, topiclog.ErrDenied) && !errors.Is(err, commitlog.ErrNoCommit):
 		return nil, false, err

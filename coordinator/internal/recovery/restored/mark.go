@@ -13,22 +13,22 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// wasMoving is the Data of a mark (see Mark) for a group or transactional id that was changing its owner in the restored log. If
-// kcoord still served the group or id in that phase of the change, the Data is empty instead.
+// wasMoving is the Data that Mark stores for a group or transactional id whose owner was changing when the restored log ended.
+// There is one exception: Mark stores empty Data if kcoord was still serving the group or id at that point.
 const wasMoving = "moving"
 
 // latestPrefix begins the Data of a mark (see Mark) if the restored log is the newest one that exists. The time follows the
 // prefix.
 const latestPrefix = "latest "
 
-// servedUntil parses the Data of a mark (see Mark) for a group or transactional id that was not being moved. It returns a time at
-// which kcoord still served that group or id, or zero if none is known.
+// servedUntil parses the Data that Mark has stored for a group or transactional id whose owner was not changing. It returns a
+// time at which kcoord still served that group or id, or zero if none is known.
 func servedUntil(data []byte) (until time.Time) {
 	_ = until.UnmarshalText(bytes.TrimPrefix(data, []byte(latestPrefix)))
 	return until
 }
 
-// maxStep is the size in bytes at which Mark appends the records that it has collected, and begins another step.
+// maxStep is the size in bytes at which Mark appends the records that it has collected, and begins to collect the next batch.
 const maxStep = 256 << 10
 
 // Mark logs the phase ownership.Restored for each group or transactional id of a shard, and returns their number. These records

@@ -91,7 +91,7 @@ func isLeftOver(there *brokersTxn, change []byte) bool {
 	var h struct {
 		Formers    []txn.Former `json:"formers"`
 		IsAtBroker bool         `json:"atBroker"`
-		IsTold     bool         `json:"isTold"` // the producer got its new id in a response, so kcoord did not fence it at the broker
+		IsTold     bool         `json:"isTold"` // true if a response told the producer its new producer id; kcoord then did not fence it at the broker
 	}
 	if json.Unmarshal(change, &h) != nil || h.IsAtBroker || len(h.Formers) == 0 {
 		return false
