@@ -13,7 +13,8 @@ import (
 // operator may delete it.
 const pathsFile = "client-paths"
 
-// WorkedPaths returns the steps that RememberPaths has stored. It returns nil if they were stored for other listeners.
+// WorkedPaths returns the steps of the node's self-test that have worked, as RememberPaths has stored them. It returns nil if
+// they were stored for other listeners.
 func WorkedPaths(folder, listeners string) []string {
 	text, _ := os.ReadFile(filepath.Join(folder, pathsFile)) // a new folder does not have the file
 	if steps, isSame := strings.CutPrefix(string(text), listeners+"\n"); isSame {

@@ -68,8 +68,9 @@ func ClaimShards(folder, name string, shards int) error {
 	return nil
 }
 
-// PrefersCluster reports whether requests from kafka-features apply to the whole cluster by default. It reads a copy of
-// upgrade.Finalized.PrefersCluster, so it does not need to open the log. It returns true for a new folder.
+// PrefersCluster reports whether requests from kafka-features apply to the whole cluster by default. The log stores this fact as
+// upgrade.Finalized.PrefersCluster, but this function checks prefersClusterFile, so it does not need to open the log. It returns
+// true for a new folder.
 func PrefersCluster(folder string) bool {
 	_, err := os.Stat(filepath.Join(folder, prefersClusterFile))
 	return err == nil || !IsUsed(folder)

@@ -94,7 +94,7 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 		if err == nil {
 			err = log.Entities(func([]byte, []storage.Located, bool) error { return errHasEntities })
 		}
-		if err == nil { // also look for private records, which can outlive a deleted group
+		if err == nil { // also look for kcoord's own records about owners and moves, which can outlive a deleted group
 			private := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)}
 			err = log.LoadOrphans(private, func(storage.Offset, storage.Record) error { return errHasEntities })
 		}
@@ -105,8 +105,8 @@ func checkNoEntities(b storage.Backend, shards, txnShards int) error {
 	return nil
 }
 
-// moveHistory copies the history records that are in the wrong shard to the right one. If the argument deletes is true, it copies
-// nothing, and deletes the misplaced records instead.
+// moveHistory finds the history records that are in the wrong shard. If the parameter "deletes" is false, it copies them to the
+// right shard. Otherwise it deletes them from the wrong shard.
 func moveHistory(b storage.Backend, used, shards int, deletes bool) error {
 	for from := range storage.ShardID(used) {
 		log, err := b.Open(from, func(storage.Offset, error) {})
@@ -140,7 +140,7 @@ func appendAll(b storage.Backend, shard storage.ShardID, records []storage.Recor
 	const recordsPerStep = 256
 	steps := slices.Collect(slices.Chunk(records, recordsPerStep))
 	for _, step := range steps {
-		for i := range step { // all records of a step must have the same timestamp
+		for i := range step { // storage requires one timestamp for all records of a step (one append)
 			step[i].Time = step[0].Time
 		}
 	}

@@ -43,7 +43,7 @@ func stage(folder string, fill func(*Staged) error) (*Staged, error) {
 	return stageAs(folder, LogFolder, fill)
 }
 
-// stageAs is like stage for any subfolder of the data folder.
+// stageAs is like stage, but the argument name chooses the subfolder of the data folder that the new log is meant for.
 func stageAs(folder, name string, fill func(*Staged) error) (*Staged, error) {
 	log, err := pebblelog.BeginRestore(vfs.Default, filepath.Join(folder, name))
 	if err != nil {
@@ -75,7 +75,8 @@ func (s *Staged) logOptions() pebblelog.Options {
 	return o
 }
 
-// copyLog stages a checkpoint or the log of a stopped node. For a node of a quorum, it returns that node's state.
+// copyLog fills the staged log with a copy of a checkpoint, or of a stopped node's log. If the source belongs to a node of a
+// quorum, copyLog returns that node's state.
 func (s *Staged) copyLog(from string) (st raftlog.State, err error) {
 	if isReplica, err := s.log.Copy(from); err != nil || !isReplica {
 		return st, err
@@ -114,8 +115,9 @@ func (s *Staged) readContents() error {
 	return cmp.Or(b.Export(s.Contents.Add, func(int) {}), b.Close())
 }
 
-// Commit replaces the folder's log with the staged log. A formatted folder becomes the only voter of a new quorum, and Commit
-// returns its membership. The new quorum has a new cluster id, so its node and the nodes of the old quorum refuse each other.
+// Commit replaces the data folder's log with the new log. If the folder was formatted for a quorum, its node becomes the only
+// voter of a new quorum, and Commit returns the node's membership. The new quorum has a new cluster id, so this node and the
+// nodes of the old quorum refuse each other.
 func (s *Staged) Commit() (*Membership, error) {
 	if err := keepEpoch(s.folder, s.epoch); err != nil {
 		return nil, err

@@ -30,24 +30,25 @@ var (
 	errNoCheckpoint = errors.New("the source is the log of a node, and not the checkpoint of a downgrade")
 )
 
-// Undo is a staged log in which a downgrade is undone.
+// Undo is a new log in which a downgrade is undone. It is staged: Commit replaces the data folder's log with it.
 type Undo struct {
 	*Staged
-	// Unusable says why the folder's own log cannot be kept. If it is not nil, only the checkpoint is staged.
+	// Unusable says why the folder's own log cannot be kept. If Unusable is not nil, the new log is a plain copy of the
+	// checkpoint.
 	Unusable error
 	// KeptAs is the path to which Commit moves an unusable log, or "".
 	KeptAs string
 	// HasOldTxns means that the undo brings back deleted transactional ids. In that case kcoord fences all producers.
 	HasOldTxns bool
-	// IsComplete means that the staged log has all acknowledged changes, so that the next start is an ordinary one.
+	// IsComplete means that the new log has all acknowledged changes. The next start is then an ordinary one.
 	IsComplete bool
 	// LastEntry is the last raft entry in the folder's own log. It is set only for a node of a quorum whose log is kept.
 	LastEntry raftlog.Position
 }
 
-// StageUndo stages a copy of a data folder's log in which a downgrade is undone. It takes only two things from the checkpoint:
-// the version, and the data that the downgrade has removed. So offsets, transactions and kcoord's private records keep their
-// latest state, and agree with each other.
+// StageUndo copies a data folder's log, and undoes a downgrade in the copy. Commit then replaces the log with the copy. StageUndo
+// takes only two things from the checkpoint: the version, and the data that the downgrade has removed. So offsets, transactions
+// and kcoord's private records keep their latest state, and agree with each other.
 func StageUndo(folder, checkpoint string) (*Undo, error) {
 	log := filepath.Join(folder, LogFolder)
 	if err := pebblelog.CheckRestore(vfs.Default, checkpoint, log); errors.Is(err, storage.ErrLocked) {
@@ -75,8 +76,8 @@ func StageUndo(folder, checkpoint string) (*Undo, error) {
 		u.KeptAs = log + ".unusable-" + time.Now().UTC().Format("20060102T150405.000Z")
 		u.log.KeepReplaced(u.KeptAs)
 	}
-	// Ignore an error, because an unreadable log must not prevent the restore. In that case, the epoch is raised later from the
-	// markers at the brokers.
+	// Keep the coordinator epoch of the folder's own log. Ignore an error, because an unreadable log must not prevent the
+	// restore. In that case, kcoord raises its epoch later, from the epochs of the transaction markers at the brokers.
 	if st, err := raftlog.ReadState(vfs.Default, log); err == nil {
 		u.epoch = max(u.epoch, st.Epoch)
 	}
@@ -90,8 +91,9 @@ func stageCheckpoint(folder, name, checkpoint string) (*Staged, error) {
 	})
 }
 
-// stageOwnLog stages the folder's own log and sets Staged, or sets Unusable if that log cannot be kept. It sets neither after a
-// failure that is not the log's fault, such as a full disk.
+// stageOwnLog copies the folder's own log, undoes the downgrade in the copy, and stores the copy in u.Staged. If the folder's log
+// cannot be kept, it sets u.Unusable instead. It sets neither field after a failure that is not the log's fault, such as a full
+// disk.
 func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 	old, err := stageCheckpoint(folder, checkpointCopy, checkpoint)
 	if err != nil {
@@ -114,7 +116,7 @@ func (u *Undo) stageOwnLog(folder, checkpoint string) error {
 			u.Unusable = errNoLog
 		case isUnreadable(err):
 			u.Unusable = fmt.Errorf("it is unreadable (%w)", err)
-		default: // for example a full disk, which is no reason to drop the commits made since the checkpoint
+		default: // for example a full disk; fail, because falling back to the checkpoint would drop the later commits
 			return usererror.Errorf("the later commits in %s cannot be kept (%w): fix that, or move this folder away to restore without them", log, err)
 		}
 		return err
@@ -126,7 +128,7 @@ func isUnreadable(err error) bool {
 	return pebble.IsCorruptionError(err) || errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFormat) || errors.Is(err, os.ErrNotExist)
 }
 
-// undoDowngrade calls upgrade.Undo for the staged log.
+// undoDowngrade calls upgrade.Undo to undo a downgrade in s, with the data from the checkpoint.
 func (s *Staged) undoDowngrade(checkpoint *Staged) (hasOldTxns bool, err error) {
 	current, err := s.open()
 	if err != nil {

@@ -25,9 +25,9 @@ func IsSnapshot(path string) bool {
 	return (err == nil && info.IsDir()) || pebblelog.HasDatabase(vfs.Default, filepath.Clean(path))
 }
 
-// RestoreSnapshot is like RestoreBackup, but path names a copy of a data folder, or the LogFolder inside such a copy. If the
-// destination folder is that copy itself, or has the same log, it is restored in place. In that case, a formatted folder keeps
-// its node id: see Staged.Commit.
+// RestoreSnapshot is like RestoreBackup, but path names a copy of a data folder, or the LogFolder inside such a copy. If folder
+// is that copy itself, or has the same log, RestoreSnapshot restores folder in place. In that case, a folder that was formatted
+// for a quorum keeps its node id: see Staged.Commit.
 func RestoreSnapshot(folder, path string, node int32) (d backup.Description, m *Membership, err error) {
 	snapshot, err := findSnapshot(path)
 	if err != nil {
@@ -42,7 +42,7 @@ func RestoreSnapshot(folder, path string, node int32) (d backup.Description, m *
 	case pebblelog.HasDatabase(vfs.Default, filepath.Join(folder, LogFolder)):
 		return d, nil, usererror.Errorf("the data folder %s may have newer data than %s: restore beside it with another --data; if it is itself the snapshot, run %s",
 			folder, path, shell.Command("kcoord backup restore %s --data %s", folder, folder))
-	case errors.Is(pebblelog.CheckUnlocked(vfs.Default, log), storage.ErrLocked): // ignore other errors: a snapshot may be read-only
+	case errors.Is(pebblelog.CheckUnlocked(vfs.Default, log), storage.ErrLocked): // ignore other errors of CheckUnlocked: it may fail just because the snapshot is read-only
 		return d, nil, usererror.Errorf("the data folder %s is in use: stop its kcoord first, or run kcoord backup save", snapshot)
 	default:
 		d, m, err = restoreInto(folder, node, func(s *Staged) (backup.Description, error) { return s.copySnapshot(snapshot) })
@@ -118,7 +118,7 @@ func restoreInPlace(folder string, node int32) (d backup.Description, m *Members
 	return d, m, errors.Join(err, s.Close())
 }
 
-// copySnapshot stages the log of a data folder, and describes its source.
+// copySnapshot fills s with a copy of the log in the data folder snapshot, and returns a description of that folder.
 func (s *Staged) copySnapshot(snapshot string) (d backup.Description, err error) {
 	meta, err := readMeta(snapshot)
 	if err != nil {

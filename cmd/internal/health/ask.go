@@ -20,10 +20,10 @@ const (
 	// partTimeout limits the calls that collect the parts of the status. It is longer than kcoord's own waits for a leader or a
 	// broker, so that kcoord has time to answer with the cause of a failure.
 	partTimeout = 8 * time.Second
-	// surveyInterval is the shortest pause between two surveys while kcoord computes the lag.
+	// surveyInterval is the shortest pause between two calls of SurveyGroups while kcoord computes the lag.
 	surveyInterval = 200 * time.Millisecond
-	// freshPatience is how long a Reader waits for new findings if the available ones were computed before its read began. It is
-	// also how long a Reader waits for a running search for hanging transactions.
+	// freshPatience is how long Reader.Read waits for new findings if the available findings were computed before the call began.
+	// It is also how long Read waits for a running search for hanging transactions.
 	freshPatience = time.Second
 	// restartPatience is how long a Reader waits for complete findings. They may be incomplete for a moment, because a broker's
 	// partitions are unreachable while the broker or its sidecar restarts.
@@ -97,7 +97,7 @@ func (a *answers) conditions() []*adminpb.NodeCondition {
 func (a *answers) spansElection() bool {
 	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.inDoubt.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
 	if a.quorum.resp.GetLeaderId() < 0 {
-		return a.node.GetCondition().GetProblem() == "" // if the node reported no problem, it still had a leader at the first call
+		return a.node.GetCondition().GetProblem() == "" // there is no leader now; the first call, DescribeNode, would have reported a problem if there had been none then
 	}
 	return slices.ContainsFunc(errs, admin.IsLeaderChange)
 }
@@ -180,7 +180,7 @@ func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGrou
 	if err != nil {
 		return nil, err
 	}
-	pause := max(surveyInterval, 2*time.Since(began)) // large surveys would slow the computation down
+	pause := max(surveyInterval, 2*time.Since(began)) // pause longer after a slow call, because repeating it often would slow down kcoord's computation of the findings
 	for mayWait && isWorthRepeating(latest, time.Since(began)) && wait.Sleep(ctx, pause) == nil {
 		if next, err := api.SurveyGroups(ctx, req); err == nil {
 			latest = next

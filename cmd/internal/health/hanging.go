@@ -39,8 +39,8 @@ type hanging struct {
 	failure string // why found may be incomplete
 }
 
-// get starts a search if one is due, and may wait briefly for it. It checks the transactions that were found earlier again,
-// because the operator may have ended them.
+// get returns the result of the latest search. It starts a new search if one is due, and waits briefly for a running search if
+// mayWait is set. It checks again whether the transactions in the result still hang, because the operator may have ended them.
 func (h *HangingSearch) get(ctx context.Context, api cli.API, mayWait bool) hanging {
 	h.mu.Lock()
 	if h.done == nil && !time.Now().Before(h.next) {
@@ -98,9 +98,9 @@ func (h *HangingSearch) search(api cli.API) {
 		return err
 	})
 	pause := min(max(searchFactor*time.Since(began), minSearchPause), maxSearchPause)
-	if a.err != nil { // retry soon: a failed search has probably spent its time waiting for a broker or a leader
+	if a.err != nil { // retry soon: a failed search has probably spent its time waiting for a broker or a leader, so its duration says nothing about its cost
 		pause = minSearchPause
-	} else if len(a.resp.GetNotAsked()) > 0 { // search rarely, because the brokers log each denied query
+	} else if len(a.resp.GetNotAsked()) > 0 { // kcoord may not query some partitions; search rarely, because the brokers log each denied query
 		pause = maxSearchPause
 	}
 	h.mu.Lock()
@@ -112,8 +112,9 @@ func (h *HangingSearch) search(api cli.API) {
 	}
 }
 
-// hangingProblems reports hanging transactions, unless a restore may have left transactions in doubt. Those hang too, but the
-// operator must decide their outcome instead of aborting them.
+// hangingProblems reports hanging transactions, unless there may be transactions in doubt: open transactions whose decision a
+// restore may have lost. Transactions in doubt hang too, but the operator must decide their outcome instead of simply aborting
+// them.
 func hangingProblems(a *answers) []*adminpb.Problem {
 	doubts := a.inDoubt.resp
 	if len(a.hanging.found) == 0 || a.inDoubt.err != nil || len(doubts.GetTransactions()) > 0 || doubts.GetIncomplete() != "" {

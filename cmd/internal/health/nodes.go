@@ -23,7 +23,8 @@ func IsSilentNode(p *adminpb.Problem) bool {
 	return p.GetKind() == silentVoter || p.GetKind() == silentObserver
 }
 
-// IsSilent reports whether a quorum has a leader to which another node does not respond.
+// IsSilent reports whether a node has stopped responding to the quorum's leader. It returns false for the leader itself, and if
+// there is no leader.
 func IsSilent(quorum *adminpb.DescribeQuorumResponse, node *adminpb.QuorumMember) bool {
 	if leader := quorum.GetLeaderId(); leader < 0 || leader == node.GetNodeId() {
 		return false
@@ -46,7 +47,8 @@ func Silence(node *adminpb.QuorumMember) string {
 	return text
 }
 
-// SilentObserver is like Silence, and adds what to do. Nothing else tells the operator that an observer must be removed.
+// SilentObserver returns the text of Silence, followed by advice. The operator learns nowhere else that a retired observer must
+// be removed from the quorum.
 func SilentObserver(node *adminpb.QuorumMember) string {
 	return fmt.Sprintf("%s: start it, or run kcoord quorum remove %d if it is retired", Silence(node), node.GetNodeId())
 }
@@ -90,7 +92,7 @@ func notVerified(a *answers) (all []string) {
 // ownProblems returns the current problems of the node that has answered the request.
 func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	check := c.GetCheckCommand()
-	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // with a mistake in the settings, the readiness check names the cause
+	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // if the settings have a mistake, the readiness problem below names the cause
 		all = append(all, severe(newProblem("brokers", check, "This node has no broker: %s", reason)))
 	}
 	if text := c.GetProblem(); text != "" && text != c.GetBrokersUnknown() {
@@ -105,7 +107,8 @@ func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	return all
 }
 
-// listenerProblems returns a single problem that names all client listeners of the brokers that no sidecar serves.
+// listenerProblems finds the brokers' client listeners that are not served by a sidecar. It returns a single problem that names
+// them all, or nil if there are none.
 func listenerProblems(a *answers) []*adminpb.Problem {
 	var names []string
 	var check string

@@ -173,7 +173,8 @@ func txnProblem(kind string, t *adminpb.DescribedTransaction, format string, arg
 
 func formatAge(d time.Duration) string { return cli.FormatLagTime(new(d.Seconds())) }
 
-// sharedAccidents returns one problem for each command that has changed several groups.
+// sharedAccidents returns one problem for each accident, such as a reset by another tool, that has changed the offsets of several
+// groups.
 func sharedAccidents(survey *adminpb.SurveyGroupsResponse) (all []*adminpb.Problem) {
 	for _, a := range survey.GetSharedAccidents() {
 		p := newProblem("shared-accident", a.GetCommand(), "%s", a.GetText())

@@ -22,7 +22,7 @@ type Recent struct {
 
 	mu       sync.Mutex
 	latest   *reading
-	previous *adminpb.DescribeStatusResponse // the status from the reading before latest
+	previous *adminpb.DescribeStatusResponse // the status that was read before r.latest began
 }
 
 // reading is one call of Reader.Read. The other fields are set when done is closed.

@@ -35,7 +35,7 @@ func statusOf(a *answers, now time.Time) *adminpb.DescribeStatusResponse {
 	s.noteUnknown("open transactions", cmp.Or(a.open.failure(), a.brokersUnknown(), a.open.resp.GetBrokerUnknown()))
 	s.addDoubts(a)
 	s.noteUnknown("quarantine", cmp.Or(a.quarantined.failure(), a.quarantinedTxns.failure()))
-	if a.hanging.failure != "" && len(s.Unknown) == 0 { // if other parts are unknown, they probably name the same cause
+	if a.hanging.failure != "" && len(s.Unknown) == 0 { // skip this note if other parts of the status are unknown: their reasons probably name the same cause
 		s.NotVerified = append(s.NotVerified, "Hanging transactions may be missing: "+table.Plain(a.hanging.failure)+". `kcoord txns find-hanging` searches at once.")
 	}
 	return s.DescribeStatusResponse
@@ -54,8 +54,9 @@ func (s summary) noteUnknown(part, reason string) {
 	s.Unknown = append(s.Unknown, &adminpb.UnknownParts{Parts: []string{part}, Reason: reason})
 }
 
-// addDoubts adds a note to the status if the transactions in doubt could not be listed. A leader of release 0.7.0 can never list
-// them. That case goes into NotVerified instead of Unknown, so that a quorum stays healthy during an upgrade.
+// addDoubts adds a note to the status if kcoord could not list the transactions in doubt (open transactions whose decision a
+// restore may have lost). A leader of release 0.7.0 can never list them. For such a leader, the note goes into NotVerified
+// instead of Unknown, so that a quorum stays healthy during an upgrade.
 func (s summary) addDoubts(a *answers) {
 	if admin.IsOldLeader(a.inDoubt.err) {
 		s.NotVerified = append(s.NotVerified, "Transactions in doubt are not listed, because "+a.inDoubt.failure()+".")
@@ -110,7 +111,7 @@ func (s summary) addTxnIDs(a *answers) {
 	}
 	var own int32
 	for _, x := range list.GetTransactions() {
-		if x.GetOwner() != admin.OwnerBroker { // the list can have ids that were just given back
+		if x.GetOwner() != admin.OwnerBroker { // kcoord's list can still include ids that it has just given back to the broker
 			own++
 		}
 	}

@@ -14,21 +14,23 @@ import (
 
 // These limits apply to a connection until its first authenticated call.
 const (
-	// maxStrangerBytes is how much an unauthenticated connection may send. HTTP/2 lets a client send 64 KiB of each request
-	// without waiting.
+	// maxStrangerBytes is how much an unauthenticated connection may send. It leaves room for the 64 KiB of each request that
+	// HTTP/2 lets a client send without waiting for the server.
 	maxStrangerBytes = 256 << 10
 	maxStrangers     = 32
-	// strangerPatience is the time after which an unauthenticated connection can be evicted in favor of a waiting one. It must be
-	// short, or a flood would close the waiting connection. A connection looks silent while it waits, and at the connection limit
-	// kcoord closes the one that has been silent longest.
+	// strangerPatience is how long an unauthenticated connection keeps its place before it can be evicted in favor of a waiting
+	// connection. It must be short, because a waiting connection looks silent, and at the connection limit kcoord closes the
+	// connection that has been silent longest. So during a flood of connections, a long wait would get the waiting connection
+	// closed.
 	strangerPatience = 250 * time.Millisecond
 )
 
-// openAdminAccess loads the certificates and tokens of the admin API, and checks that they suffice for its address.
-// The HTTP port uses them too, even if the admin API is off and its listener is nil.
+// openAdminAccess loads the certificates and tokens of the admin API, and checks that they suffice for the address of its
+// listener l. If the admin API is off, l is nil. The certificates and tokens are loaded even then, because the HTTP port uses
+// them too.
 func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	c := s.config
-	a.AsksKernel = localuser.IsSupported || c.IsSecured() // macOS cannot identify local users, but is only meant for trials
+	a.AsksKernel = localuser.IsSupported || c.IsSecured() // on macOS, which is only meant for trials, kcoord cannot identify local users; skip the check there unless the cluster is secured
 	if c.AdminSSL.HasKeystore() {
 		stores, err := s.openStores(c.AdminSSL)
 		if err != nil {
@@ -45,7 +47,7 @@ func (s *server) openAdminAccess(l net.Listener) (a admin.Access, err error) {
 	if l == nil || l.Addr().(*net.TCPAddr).IP.IsLoopback() {
 		return a, nil
 	}
-	a.AsksKernel = a.Tokens == nil // on a network address, local callers need a token too if there are tokens
+	a.AsksKernel = a.Tokens == nil // if a network address has tokens configured, local callers need a token too
 	switch {
 	case a.TLS == nil && a.Tokens == nil:
 		return a, usererror.Errorf("the admin API on %s cannot identify callers from the network: use a loopback address with --admin, or set admin.tokens.file and admin.ssl.keystore.location (see https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md)", c.Admin)

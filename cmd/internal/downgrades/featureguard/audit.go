@@ -27,8 +27,8 @@ func (c cause) MarshalZerologObject(e *zerolog.Event) {
 	e.EmbedObject(audit.Caller{Address: c.Address, ClientID: c.ClientID, Principal: c.Principal})
 }
 
-// Undo implements features.Cause. Its commands restore the feature levels that the cluster had before the request. These may
-// differ from the levels that kcoord had.
+// Undo implements features.Cause. It returns commands that restore the cluster's feature levels from before the request. kcoord's
+// own levels at that time may have been different.
 func (c cause) Undo() string {
 	flags := map[string][]string{}
 	note := ""

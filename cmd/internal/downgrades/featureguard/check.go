@@ -40,7 +40,7 @@ func (g *Guard) check(ctx context.Context, r features.Request) (to mv.Target, re
 	if err == nil && crossed == nil && len(own)+len(atBrokers) == 0 && unchecked == "" {
 		return to, "", nil
 	}
-	if err == nil && avoided != nil { // the refusal suggests --unsafe, so it must list everything that --unsafe would lose
+	if err == nil && avoided != nil { // --unsafe would also cross the versions that ownPart has avoided; the refusal suggests that flag, so list those losses too
 		own, err = g.ownObstacles(ctx, ownTarget(now, r))
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -92,7 +92,7 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 	}
 	_, err = g.own.Change(ctx, upgrade.Change{To: to, DryRun: true})
 	switch {
-	case isOnlyIncompatible(err): // not an obstacle: compatibility is judged by the cluster's versions alone (see ownPart)
+	case isOnlyIncompatible(err): // no data would be lost, and only the cluster's versions decide whether a downgrade is compatible (see ownPart)
 		err = nil
 	case errors.Is(err, mv.ErrLossy), errors.Is(err, upgrade.ErrUnsupported), errors.Is(err, upgrade.ErrRewriting):
 		obstacles, err = obstaclesOf(err), nil
@@ -100,8 +100,9 @@ func (g *Guard) ownObstacles(ctx context.Context, to mv.Target) (obstacles []fea
 	if err != nil || now.Levels[mv.TransactionVersion] == 0 || to.Levels[mv.TransactionVersion] > 0 || to.Version < mv.V4_0_IV0 {
 		return obstacles, err
 	}
-	// Kafka 4 keeps the records of transaction version 2, so the downgrade plan showed no loss. But at level 0, kcoord cannot
-	// store the fields that running producers of version 2 need.
+	// The request lowers transaction.version to 0 in Kafka 4. That release keeps the records of transaction version 2, so the dry
+	// run above showed no loss. But at level 0, kcoord cannot store the fields that running producers of version 2 need. So these
+	// producers are obstacles.
 	known, err := g.own.IDsOfVersion2(ctx)
 	if err != nil {
 		return nil, err
@@ -123,14 +124,16 @@ func producerObstacle(ids []string, verb string) []features.Obstacle {
 	return []features.Obstacle{{Reason: reason, Names: ids, Remedy: producersRemedy}}
 }
 
-// isOnlyIncompatible reports whether a change of kcoord's records was refused although it would lose nothing.
+// isOnlyIncompatible reports whether a downgrade of kcoord's records would lose nothing, and was refused only because it is not
+// backward compatible.
 func isOnlyIncompatible(err error) bool {
 	refused, is := errors.AsType[*upgrade.LossyError](err)
 	return is && !refused.Plan.Lossy()
 }
 
-// checkBrokers returns the incompatible metadata versions that the request would cross, and the obstacles in the brokers'
-// records. If it cannot read these records, it sets unchecked to a message that tells the operator why.
+// checkBrokers returns the versions of metadata.version that the request would cross and that are not backward compatible. It
+// also returns the obstacles in the brokers' records. If checkBrokers cannot read these records, the result unchecked is a
+// message that tells the operator why.
 func (g *Guard) checkBrokers(ctx context.Context, r features.Request) (crossed mv.Crossed, obstacles []features.Obstacle, unchecked string) {
 	var from, to mv.Target
 	versions, err := g.brokers.Versions(ctx)

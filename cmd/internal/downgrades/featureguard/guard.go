@@ -66,7 +66,7 @@ func New(own Versions, brokers Brokers, log zerolog.Logger) *Guard {
 	return &Guard{own: own, brokers: brokers, log: log, busy: make(chan struct{}, 1)}
 }
 
-// Do carries out one step of a request. See features.Guard.
+// Do carries out one features.Step of a request to change features, such as Begin or Cancel. See features.Guard.
 func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -94,7 +94,8 @@ func (g *Guard) Do(ctx context.Context, c features.Call) (refusal string, err er
 	return "", fmt.Errorf("featureguard: unknown step %d", c.Step)
 }
 
-// isEndOfTerm reports whether an error means that this node no longer coordinates. A retry may then succeed.
+// isEndOfTerm reports whether an error means that this node is no longer the coordinator. A retry of the request may then
+// succeed.
 func isEndOfTerm(err error) bool {
 	return errors.Is(err, storage.ErrDeposed) || errors.Is(err, storage.ErrClosed) || errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, context.Canceled)
 }

@@ -86,8 +86,9 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// noteLevels reports whether the cluster has lowered a feature level below kcoord's own level since the last call. It logs a
-// warning even if none of kcoord's groups or transactional ids is affected, because the brokers' own clients may be affected.
+// noteLevels reports whether, since the last call, the cluster's level of a feature has dropped below kcoord's own level. It logs
+// a warning about such a drop even if none of kcoord's groups or transactional ids is affected, because the brokers' own clients
+// may be affected.
 func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool) {
 	for _, f := range []mv.Feature{mv.GroupVersion, mv.TransactionVersion} {
 		before, level := m.levels[f], features.Level(cluster, f.String())
@@ -95,8 +96,9 @@ func (m *Monitor) noteLevels(cluster *kmsg.ApiVersionsResponse) (hasDropped bool
 		if level >= before {
 			continue
 		}
-		// If a downgrade was requested through kcoord, the request stays pending until kcoord has lowered its own level. Read the
-		// pending request first and the level second, so that one of the two shows such a downgrade.
+		// Do not warn about a downgrade that was requested through kcoord. Such a request stays pending until kcoord has lowered
+		// its own level. Read the pending request first and kcoord's level second: then either the request is still pending, or
+		// the level is already lowered.
 		pending := m.own.Pending()
 		if pending != nil && pending.IsShownBy(cluster) || m.own.Finalized().Levels[f] <= level {
 			continue
@@ -150,19 +152,20 @@ func (m *Monitor) compare(ctx context.Context, cluster *kmsg.ApiVersionsResponse
 	}, nil
 }
 
-// IsKafka4ForGood reports whether a cluster can no longer go back to Kafka 3. Such a cluster normally has group.version and
-// transaction.version.
+// IsKafka4ForGood reports whether a cluster can no longer go back to Kafka 3. In such a cluster, the features group.version and
+// transaction.version are normally turned on.
 func IsKafka4ForGood(cluster *kmsg.ApiVersionsResponse) bool {
 	return features.Level(cluster, mv.FeatureName) >= mv.V4_0_IV1.Level()
 }
 
-// affectedGroups returns kcoord's consumer groups if the cluster has turned group.version off. An older cluster may never
-// have had the feature, which is harmless. To tell the two cases apart, kcoord stores whether the cluster had it.
+// affectedGroups returns kcoord's consumer groups if the cluster has turned group.version off. The level is also 0 in an older
+// cluster that never had the feature, which is harmless. To tell the two cases apart, kcoord stores whether the cluster had the
+// feature.
 func (m *Monitor) affectedGroups(ctx context.Context, cluster *kmsg.ApiVersionsResponse) (groups []string, err error) {
 	own := m.own.Finalized()
 	isOn := features.Level(cluster, mv.GroupVersion.String()) > 0
 	isExpected := IsKafka4ForGood(cluster) || own.ClusterHadGroupVersion
-	if !isOn && isExpected && own.Levels[mv.GroupVersion] > 0 { // if kcoord's own level is 0, a rewrite deletes its consumer groups anyway
+	if !isOn && isExpected && own.Levels[mv.GroupVersion] > 0 { // if kcoord's own level is 0, the downgrade of its records deletes its consumer groups anyway
 		if groups, err = m.own.ConsumerGroups(ctx); err != nil {
 			return nil, err
 		}
@@ -191,7 +194,7 @@ func needOf(cluster *kmsg.ApiVersionsResponse, f mv.Feature, names []string, nou
 		return need
 	}
 	need.Text += "Raise the feature. "
-	if f == mv.TransactionVersion { // advise a restart: after a failed write, a broker blocks the transactional id until it reloads it
+	if f == mv.TransactionVersion { // advise a restart: after a failed write, a broker blocks the transactional id until it reloads the id's state
 		need.Text += "Then restart the brokers one at a time, because their own transactions may hang and block consumers. "
 	}
 	need.Text += "To lower the feature safely afterwards, send the downgrade through kcoord, which names the steps. The command raises the feature."

@@ -10,8 +10,8 @@ import (
 
 // Scope is the setting features.scope.
 type Scope interface {
-	// MeansCluster reports whether ApiVersions and UpdateFeatures concern the whole cluster, and not only kcoord's records. Its
-	// argument is the default that is stored with kcoord's data.
+	// MeansCluster reports whether the feature levels in ApiVersions and UpdateFeatures are those of the whole cluster, and not
+	// only those of kcoord's records. The argument prefersCluster is the default answer, which is stored with kcoord's data.
 	MeansCluster(prefersCluster bool) bool
 }
 

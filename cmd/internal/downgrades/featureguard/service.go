@@ -17,7 +17,8 @@ import (
 type Options struct {
 	Node    *coordinator.Node
 	Brokers cluster.Sender
-	// ClusterFeatures returns a broker's latest response, or nil while no broker responds. If the field is nil, no Monitor runs.
+	// ClusterFeatures returns the latest ApiVersions response of a broker, or nil while no broker responds. If the field is nil,
+	// no Monitor runs.
 	ClusterFeatures func() *kmsg.ApiVersionsResponse
 	Log             zerolog.Logger
 }
@@ -50,7 +51,8 @@ func (s *Service) Start(o Options) (stop func()) {
 	}
 }
 
-// Do carries out one step of a request on this node. It fails unless this node coordinates.
+// Do carries out one features.Step of a request to change features, such as Begin or Cancel. It fails unless this node is the
+// coordinator.
 func (s *Service) Do(ctx context.Context, c features.Call) (refusal string, err error) {
 	guard := s.guard.Load()
 	if guard == nil {
@@ -62,8 +64,8 @@ func (s *Service) Do(ctx context.Context, c features.Call) (refusal string, err 
 	return refusal, err
 }
 
-// LatestRefusal returns the obstacles that this node has found for the latest request of its term. It returns nil if there were
-// none, or if this node has checked no request.
+// LatestRefusal returns the obstacles to the latest change of features that this node has checked since it became the
+// coordinator. It returns nil if there were no obstacles, or if this node has checked no change.
 func (s *Service) LatestRefusal() *features.Refusal {
 	if guard := s.guard.Load(); guard != nil {
 		return guard.refused.Load()

@@ -46,10 +46,10 @@ func ownTarget(now mv.Target, r features.Request) mv.Target {
 	return withVersion(now, version, levels)
 }
 
-// ownPart returns the part of a request that applies to kcoord's own records. The records may have a newer version than the
-// cluster, so a downgrade can be compatible for the cluster but incompatible for the records. In that case the records keep their
-// metadata.version, unless the request is an unsafe downgrade. The second result lists the incompatible versions that were
-// avoided.
+// ownPart returns the part of a request that applies to kcoord's own records. These records may have a newer version than the
+// cluster. So a downgrade can be compatible for the cluster, but incompatible for the records. In that case ownPart removes
+// metadata.version from the request, and the result avoided lists the incompatible versions that the records would have crossed.
+// An unsafe downgrade is returned unchanged.
 func ownPart(now mv.Target, r features.Request) (part features.Request, avoided mv.Crossed) {
 	avoided = mv.IncompatibleBetween(now.Version, ownTarget(now, r).Version)
 	if avoided == nil || r.IsUnsafe {
@@ -59,8 +59,8 @@ func ownPart(now mv.Target, r features.Request) (part features.Request, avoided 
 	return r, avoided
 }
 
-// withVersion returns the target for a version. In an upgrade, each feature that kcoord's own coordinator does not depend on
-// rises to at least its default for that version.
+// withVersion returns the target for a version. In an upgrade, it raises features to at least their defaults for that version. It
+// does not raise group.version and transaction.version, on which kcoord's own coordinator depends.
 func withVersion(now mv.Target, version mv.Version, levels mv.Levels) mv.Target {
 	for _, f := range mv.Features() {
 		if !isServed(f) && version > now.Version {
@@ -113,8 +113,8 @@ func clusterTargets(versions *kmsg.ApiVersionsResponse, r features.Request) (fro
 	return from, mv.TargetOf(version).At(levels), nil
 }
 
-// releaseFor returns the version to pass to kcoord downgrade --to, so that its report covers all downgrades of a request. If the
-// request turns a feature off, that version belongs to the last release without the feature.
+// releaseFor returns the version to pass to the command "kcoord downgrade --to", so that the command's report covers all
+// downgrades in r. If r turns a feature off, the result is no newer than the last Kafka release without that feature.
 func releaseFor(r features.Request) mv.Version {
 	version := mv.Latest
 	for _, u := range r.Updates {

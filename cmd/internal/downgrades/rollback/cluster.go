@@ -63,7 +63,7 @@ func (s *Survey) openFollowers(ctx context.Context, brokers *cluster.Client, log
 	p := t.Partitions[i]
 	for _, node := range p.Replicas {
 		if node != p.Leader && slices.Contains(live, node) {
-			opened, _ := topiclog.Open(ctx, follower{brokers, node, t}, log.String()) // cannot fail, because follower supplies the metadata
+			opened, _ := topiclog.Open(ctx, follower{brokers, node, t}, log.String()) // cannot fail, because follower.Topic returns t without asking a broker
 			all = append(all, opened)
 		}
 	}

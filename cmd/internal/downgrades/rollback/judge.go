@@ -85,8 +85,9 @@ func (j *judge) judge(log mv.Log, f recordbatch.Frame, r *recordbatch.Record) ve
 	return v
 }
 
-// read returns how the release reads a record. To save time, it decodes only the first intact record of each layout, and caches
-// the outcome. The rewriter's result tells whether the record is intact.
+// read returns how the older Kafka release reads a record. To save time, it decodes only the first intact record of each layout
+// (log, record type and value version), and caches the outcome. The argument rewritten is the result of rewriting the record, and
+// tells whether the record is intact.
 func (j *judge) read(log mv.Log, r *recordbatch.Record, rewritten mv.Result) reading {
 	l, isIntact := layout{log, prefixOf(r.Key), prefixOf(r.Value)}, rewritten.Action != mv.Delete && r.Value != nil
 	if known, ok := j.readings[l]; ok && isIntact {

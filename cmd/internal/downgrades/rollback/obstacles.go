@@ -14,8 +14,8 @@ import (
 // levels do not affect groups.
 var groupFeatures = map[mv.Feature]Effect{mv.GroupVersion: consumerGroupsStop, mv.StreamsVersion: streamsGroupsStop, mv.ShareVersion: shareGroupsStop}
 
-// When kcoord takes over a group or transactional id, the old records stay at the broker. Clients that use kcoord do not rewrite
-// those records, so the operator must give the group or id back.
+// When kcoord takes over a group or transactional id, its old records stay at the broker. Clients that use kcoord do not
+// overwrite those records. So these texts tell the operator to give the group or id back to the broker.
 const (
 	giveBackGroups = "If kcoord's mirror is off, also run kcoord groups give-back for each listed group that kcoord owns"
 	giveBackIDs    = "Before you restart the producer of an id that kcoord has taken, run kcoord groups give-back for its groups, and then kcoord txns give-back for the id"
@@ -33,10 +33,10 @@ var remedies = map[Effect]string{
 }
 
 // Obstacles checks a change of the cluster's features against the records of the brokers' coordinators. It returns the data that
-// would be lost, and the clients that would stop working. The change is safe if it returns neither obstacles nor an error.
+// would be lost, and the clients that would stop working. The change is safe if Obstacles returns neither obstacles nor an error.
 //
-// The change does not affect which release the brokers run. But if metadata.version goes back to that of an older release, the
-// records must also suit the older release. Obstacles sends no request if the change cannot affect the records.
+// The brokers keep running the same Kafka release after the change. But if the new metadata.version belongs to an older release,
+// the records must also suit that older release. Obstacles sends no request if the change cannot affect the records.
 func Obstacles(ctx context.Context, brokers *cluster.Client, from, to mv.Target) ([]features.Obstacle, error) {
 	turnsOff := func(f mv.Feature) bool { return from.Levels[f] > 0 && to.Levels[f] == 0 }
 	// A version that kcoord does not know is newer than all others.

@@ -19,7 +19,7 @@ func WorstReplica[R any](s *Survey, log mv.Log, recent R, others []R, read func(
 			unread = cmp.Or(unread, err)
 		case read(recent, check) == nil:
 			return other, unread
-		default: // recent fails too, so its replay will report the problem
+		default: // the replica recent cannot be loaded either, so replaying it will report the problem
 			return recent, unread
 		}
 	}

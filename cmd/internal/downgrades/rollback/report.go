@@ -124,7 +124,7 @@ type Example struct {
 	Problem   Text  `yaml:"problem"`
 }
 
-// FailedPartition is a partition that the release cannot load, or only in part.
+// FailedPartition is a partition that the older Kafka release loads only in part, or not at all.
 type FailedPartition struct {
 	Log       string `yaml:"log"`
 	Partition int32  `yaml:"partition"`

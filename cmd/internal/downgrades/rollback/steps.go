@@ -52,7 +52,7 @@ func (s *Survey) clientSteps() (steps []string) {
 	switch {
 	case level > 1:
 		steps = append(steps, s.runFeatures("downgrade --feature transaction.version=1."))
-	case level == 0 && hasIDs: // advise a restart: after a failed write, a broker blocks the transactional id until it reloads it
+	case level == 0 && hasIDs: // advise a restart: after a failed write, a broker blocks the transactional id until it reloads the id's state
 		steps = append(steps, s.runFeatures("upgrade --feature transaction.version=1, and restart the brokers one after the other."))
 	}
 	switch {

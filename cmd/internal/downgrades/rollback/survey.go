@@ -40,7 +40,7 @@ type Survey struct {
 	levels  mv.Levels  // the cluster's feature levels; valid only if from is known
 
 	affected    map[Effect]*nameSet
-	hasVersion1 bool // an id in idsTooNew has transaction version 1, because a broker at that level has aborted its transaction
+	hasVersion1 bool // an id with the effect idsTooNew has clientTransactionVersion 1; a broker at transaction.version=1 writes that when it aborts a transaction
 
 	skipsFollowers bool
 

@@ -183,7 +183,7 @@ func formatOffsets(e *adminpb.GroupEvent, c *adminpb.OffsetMove) (before, after 
 // Group is kcoord groups history.
 type Group struct{ eventFlags }
 
-// Run prints a paragraph for each event except the samples.
+// Run prints a paragraph for each event in a group's history, except for the periodic samples of its offsets.
 func (g *Group) Run(ctx context.Context, a *cli.AdminFlags) error {
 	req := eventsRequest(history.MemberEvents)
 	return g.list(ctx, a, req, func(events []*adminpb.GroupEvent) error {

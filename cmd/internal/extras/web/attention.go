@@ -33,7 +33,7 @@ func (n *nowView) Findings() []finding {
 		}
 	}
 	leftOut := n.leftOut("This list leaves out %s with findings", "more group", int(n.Status.GetGroupsWithFindings()), ofGroups)
-	if n.isNarrowed() { // omit shared accidents, because each affected group in the table has its own finding
+	if n.isNarrowed() { // omit the findings about accidents of several groups, because each affected group in the table has its own finding
 		shared, ofGroups = nil, n.findingsInTable()
 		leftOut = n.leftOut("This list covers the groups in the table below. It leaves out %s with findings", "other group",
 			int(n.Survey.GetAttention().GetCount()), ofGroups)
@@ -91,8 +91,8 @@ func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	return f
 }
 
-// findingsInTable returns the findings of the groups in the table. After a search or with a filter, the page shows these instead
-// of the findings of the most urgent groups.
+// findingsInTable returns the findings of the groups in the table. The page normally lists the findings of the most urgent
+// groups. After a search or with a filter, it lists the result of findingsInTable instead.
 func (n *nowView) findingsInTable() (all []finding) {
 	for _, g := range n.Survey.GetGroups() {
 		for _, f := range g.GetFindings() {

@@ -42,8 +42,8 @@ var repairs = map[history.Origin]struct{ label, headline string }{
 	history.Cured:         {"cure", "The group was cured"},
 }
 
-// IsWork reports whether the event may be ordinary progress, because the consumers may have read the records between the old and
-// the new offsets. For such an event, the page shows no banner and gives no advice.
+// IsWork reports whether the event may be ordinary progress of the group. That is the case if the consumers may have read the
+// records between the old and the new offsets. For such an event, the page shows no banner and gives no advice.
 func (e event) IsWork() bool { return e.GetSuspected() || e.origin() == history.NewerAtBroker }
 
 // Tone returns the color of the event's label.
@@ -158,8 +158,8 @@ func (e event) What() string {
 	return strings.Join(parts, " ")
 }
 
-// effect describes how the event has changed the offsets. A move of the group between kcoord and the broker changes none. It
-// needs its own text, because its event shows only how the offsets appeared in kcoord or disappeared from it.
+// effect describes how the event has changed the offsets. A move of the group between kcoord and the broker changes no offsets,
+// but its event shows them as appearing in kcoord or disappearing from it. So a move gets its own text.
 func (e event) effect() string {
 	offsets := count(len(e.GetChanges()), "offset")
 	switch {

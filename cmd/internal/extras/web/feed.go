@@ -10,8 +10,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// maxEntries limits the entries in the web view "Events". That view is not paginated, so that many frequent events cannot push a
-// rare one to a later page.
+// maxEntries limits the entries in the web view "Events". That view is not paginated, because frequent events could then push a
+// rare event to a later page.
 const maxEntries = 60
 
 // feedView shows the recent events of all groups.

@@ -21,7 +21,7 @@ type finding struct {
 	Note             string     // about the command; may be empty
 	SkipCommand      string     // may be empty
 	DismissCommand   string     // may be empty
-	Groups           []string   // some of the groups that one command has changed by accident
+	Groups           []string   // if one command has changed the offsets of several groups by accident: some of these groups
 	Unnamed          int        // the number of affected groups that are not in Groups
 	Folded           []finding  // hidden findings; if set, this finding is only the line that expands them
 }
@@ -58,7 +58,8 @@ func (g *groupView) Notes() []string { return cli.NotesOf(g.Group) }
 // findingLabel returns the kind of a finding in a few words.
 func findingLabel(f *adminpb.Finding) string { return short(strings.ReplaceAll(f.GetKind(), "-", " ")) }
 
-// isLagProblem reports whether one of the findings is about the lag. The lag of a healthy group also rises and falls.
+// isLagProblem reports whether one of the findings is about the lag. The page highlights a rising lag only in that case, because
+// the lag of a healthy group also rises and falls.
 func isLagProblem(findings []*adminpb.Finding) bool {
 	return slices.ContainsFunc(findings, func(f *adminpb.Finding) bool {
 		return slices.Contains([]string{"commits-refused", "stuck", "no-members", "falling-behind"}, f.GetKind())

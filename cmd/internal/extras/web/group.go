@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxSamples and maxEvents limit the history that a view reads.
+	// maxSamples and maxEvents limit how much of a group's history a view reads. A sample is the group's offsets at one time.
 	maxSamples = 150
 	maxEvents  = 500
 )
@@ -53,7 +53,7 @@ type groupView struct {
 	ID      string
 	Range   timeRange
 	Group   *adminpb.DescribedGroup // nil if it could not be read
-	Undo    *undo                   // nil if there is no change to undo; unless the group is gone, only changes within Range count
+	Undo    *undo                   // nil if there is no change to undo; for an existing group, the change must be within Range
 	Events  paged[event]
 	Members paged[*adminpb.Member]
 	Offsets *offsetTables
@@ -76,7 +76,8 @@ func loadGroup(ctx context.Context, v *view) any {
 		earlier, progress *adminpb.ListGroupEventsResponse
 		lag               *adminpb.ListGroupLagResponse
 	)
-	// Describe the group twice, with and without offsets. The call with offsets waits for the broker, which may be down.
+	// Describe the group twice, with and without offsets. The call with offsets waits for the broker, which may be down. The
+	// other call lets the view show the group even then.
 	fetch(ctx, v, "the group", &quick, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true})
 	fetch(ctx, v, "the offsets", &full, v.api.DescribeGroups, &adminpb.DescribeGroupsRequest{Groups: []string{g.ID}, Broker: true, Offsets: true, Findings: true})
 	fetchMemberChecks(ctx, v, &g.refused, &adminpb.ListMemberChecksRequest{OnlyWithRefusals: true})
@@ -101,8 +102,8 @@ func loadGroup(ctx context.Context, v *view) any {
 	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
 		g.Undo = g.loadUndo(ctx, change[0])
 	}
-	// The chart's lines begin with the last sample before the time range. Leave that sample out if the offsets were changed
-	// between the sample and the start of the range.
+	// The history has periodic samples of the offsets. The chart's lines begin with the last sample before the time range. Leave
+	// that sample out if the offsets were changed between the sample and the start of the range.
 	if start := earlier.GetEvents(); len(start) > 0 {
 		isSuperseded := len(change) > 0 && start[0].GetAtMs() <= change[0].GetAtMs() && change[0].GetAtMs() < since
 		if !isSuperseded {

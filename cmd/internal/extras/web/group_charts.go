@@ -96,8 +96,8 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	}
 	events = append(movesAsSamples(events), now)
 
-	// Extend each partition's first known offset back to the start of the chart. Otherwise the sum of the offsets would jump at
-	// the first sample of each partition.
+	// Extend each partition's first known offset back to the start of the chart. Otherwise the sum of the offsets would jump
+	// wherever a partition first appears in the history.
 	offsets, chosen := map[entity.TopicPartition]*int64{}, g.chosenPartition()
 	for _, e := range events {
 		for _, m := range e.GetChanges() {
@@ -148,8 +148,8 @@ func (g *groupView) offsetLines(axis chart.Axis, events []*adminpb.GroupEvent) [
 	return lines
 }
 
-// movesAsSamples replaces each move of the group between kcoord and the broker with a sample of its offsets. Otherwise the
-// chart's lines would have a gap.
+// movesAsSamples replaces each event that moves the group between kcoord and the broker with a sample: an event that only states
+// the group's offsets. Otherwise the chart's lines would have a gap.
 func movesAsSamples(events []*adminpb.GroupEvent) []*adminpb.GroupEvent {
 	events = slices.Clone(events)
 	for i, e := range events {

@@ -95,12 +95,13 @@ func (g *groupView) clientIDs(events []*adminpb.GroupEvent) func(member string) 
 // stays returns when each member was in the group. It works backward from the current members, because the history may lack the
 // first rebalances.
 //
-// A member's join is not recorded if the rebalance's list was truncated, or if the rebalance still runs. Its stay then begins at
-// the earliest time at which the member count proves that it was in the group.
+// The history lacks a member's join if the rebalance's list of joined members was truncated, or if the rebalance still runs. Each
+// rebalance also records the number of members. The member's stay then begins at the earliest time at which these numbers prove
+// that it was in the group.
 func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays []stay) {
-	until := map[string]int64{} // for each member that was in the group at the time the loop has reached: when its stay ends
+	until := map[string]int64{} // when each member's stay ends; holds the members of the group at the loop's current time
 	begin := func(member string, at int64) {
-		if end, isMember := until[member]; isMember { // the member is absent if its leaving was cut from a truncated event
+		if end, isMember := until[member]; isMember { // until lacks the member if a truncated event has omitted that the member left
 			stays = append(stays, stay{member, at, end})
 			delete(until, member)
 		}
@@ -135,7 +136,7 @@ func (g *groupView) stays(axis chart.Axis, events []*adminpb.GroupEvent) (stays 
 		for _, member := range past.GetLeft() {
 			until[member] = cmp.Or(until[member], next)
 		}
-		if generation := past.GetGeneration(); generation == 0 || generation == 1 { // no member is older than the first generation; -1 means unknown
+		if generation := past.GetGeneration(); generation == 0 || generation == 1 { // a group has no members before its first generation, so all stays begin here; -1 means an unknown generation
 			for member := range until {
 				begin(member, next)
 			}

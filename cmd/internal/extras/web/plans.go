@@ -22,8 +22,8 @@ const (
 	// While a page stays open, its plan is computed again and again. The pause in between is pauseFactor times as long as the
 	// last computation took.
 	pauseFactor = 10
-	// planGrace is how long a view may still show the previous plan while the next one runs. It starts when the pause between the
-	// two plans ends.
+	// planGrace is extra time during which a view may show the previous plan while the next one is computed. See isRecent, which
+	// counts from the time when the next plan is due.
 	planGrace = 10 * time.Second
 )
 

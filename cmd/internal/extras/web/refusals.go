@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// fetchMemberChecks calls ListMemberChecks through fetch. In watch-only mode it leaves *resp unchanged, because kcoord then
-// checks no commits.
+// fetchMemberChecks calls ListMemberChecks in the background: see fetch. In watch-only mode, kcoord checks no commits, so
+// fetchMemberChecks does nothing.
 func fetchMemberChecks(ctx context.Context, v *view, resp **adminpb.ListMemberChecksResponse, req *adminpb.ListMemberChecksRequest) {
 	if !v.Node.GetWatchesOnly() {
 		fetch(ctx, v, "refused groups", resp, v.api.ListMemberChecks, req)
@@ -51,9 +51,11 @@ func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	return steps
 }
 
-// refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. This finding
-// appears at the first refusal, as in kcoord's status. The server has its own finding too, but only if the refusals continue.
-// refusal returns nil if a finding in shown already suggests the command kcoord groups cure.
+// refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. It returns nil
+// if a finding in shown already suggests the command kcoord groups cure.
+//
+// The admin API has its own finding for refused commits, but only if the refusals continue. The page, like kcoord's status,
+// already warns at the first refusal.
 func (g *groupView) refusal(shown []finding) []finding {
 	cure := membercheck.CureCommand(g.ID) + g.adminFlags
 	i := slices.IndexFunc(g.refused.GetChecks(), func(c *adminpb.MemberCheck) bool { return c.GetGroup() == g.ID })

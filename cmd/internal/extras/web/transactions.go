@@ -35,7 +35,7 @@ type transactionsView struct {
 	HistoryOff    bool
 
 	MemberChecks *adminpb.ListMemberChecksResponse // nil if the view shows a single id, and in watch-only mode
-	Checks       paged[*adminpb.MemberCheck]       // the groups with refusals first
+	Checks       paged[*adminpb.MemberCheck]       // groups with refused commits come first
 }
 
 // transaction is an open transaction.
@@ -94,7 +94,7 @@ func (t *transactionsView) loadOne(ctx context.Context, id string) (open []*admi
 	t.calls.Wait()
 	t.One, t.HistoryOff, events = resp.GetTransaction(), resp.GetHistoryOff(), resp.GetEvents()
 	slices.Reverse(events)
-	if t.Unknown != "" || t.One.GetAtBroker() { // kcoord can describe an id at the broker only while it has an open transaction
+	if t.Unknown != "" || t.One.GetAtBroker() { // kcoord can describe a transactional id that the broker owns only while the id has an open transaction
 		var listed *adminpb.ListOpenTransactionsResponse
 		fetch(ctx, t.view, "open transactions", &listed, t.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: maxTransactions, Broker: true})
 		t.calls.Wait()

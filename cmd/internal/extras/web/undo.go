@@ -36,7 +36,7 @@ func (g *groupView) loadUndo(ctx context.Context, change event) *undo {
 		planned := *u
 		resp, err := g.api.PlanRestore(ctx, req)
 		switch s := status.Convert(err); {
-		case len(resp.GetPlan().GetChanges()) > 0, slices.ContainsFunc(s.Details(), isCandidates): // if several changes could be undone, the command lists them
+		case len(resp.GetPlan().GetChanges()) > 0, slices.ContainsFunc(s.Details(), isCandidates): // an error that lists candidates means that several changes could be undone; the command then shows them
 			planned.Command = command
 		case err == nil:
 			planned.Refusal = "nothing is left to undo"

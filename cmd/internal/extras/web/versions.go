@@ -30,7 +30,8 @@ type release struct {
 	NeedsForce bool // the downgrade is incompatible, so it needs --force even if it loses no data
 }
 
-// RollbackCommand returns the command for a report about the brokers. It does not use the admin API.
+// RollbackCommand returns the command that reports whether the brokers can go back to Kafka 3.9.1. That command does not use the
+// admin API, so it gets no flags for it.
 func (s *versionsView) RollbackCommand() string {
 	source := s.Node.GetUpstream()
 	if s.Node.GetTakesPort() {
@@ -64,8 +65,8 @@ func (p *Page) loadVersions(ctx context.Context, v *view) any {
 		s.Invalid, v.status = err.Error(), http.StatusBadRequest
 		return s
 	}
-	// Without JavaScript, the visitor follows a plan's progress through a link with the parameter reload. So such a request is
-	// not a new visit.
+	// A new visit discards a finished plan. A request with the parameter reload is not a new visit: it comes from the link with
+	// which a visitor without JavaScript follows the plan's progress.
 	s.Plan = new(p.plans.get(ctx, v.api, planKey{s.To, s.Versions.GetEpoch()}, !v.isUpdate && v.Param("reload") == ""))
 	return s
 }
@@ -90,7 +91,8 @@ func (s *versionsView) UpgradeCommand() string {
 	return s.Command("kcoord upgrade --to %s", r.GetFrom())
 }
 
-// TiedBrokersWarning returns the warning that the page shows next to its advice to stop kcoord.
+// TiedBrokersWarning returns the warning that stopping kcoord also stops each broker that is tied to its sidecar. The page shows
+// the warning next to its advice to stop kcoord.
 func (*versionsView) TiedBrokersWarning() string { return cli.TiedBrokersWarning }
 
 // RestoreCommand returns the command that brings back what the last downgrade has lost, or "" if it does not apply.

@@ -38,7 +38,7 @@ type view struct {
 	api        api
 	query      url.Values
 	isUpdate   bool   // the page's JavaScript has sent the request
-	canWait    bool   // the request is an update, or the visitor has chosen to wait
+	canWait    bool   // isUpdate is set, or the visitor has chosen to wait for slow data
 	adminFlags string // the flags that connect a command to this kcoord, with a leading space
 	status     int    // the HTTP status code of the response
 
@@ -84,7 +84,7 @@ func fetch[Req, Resp any](ctx context.Context, v *view, part string, resp **Resp
 			return err
 		})
 		switch {
-		case !v.canWait && time.Since(v.Now) >= patience: // ignore a late answer, which may blame the broker for this timeout
+		case !v.canWait && time.Since(v.Now) >= patience: // the view's time is up: ignore the answer, because it may blame the broker for the view's own timeout
 			v.mu.Lock()
 			defer v.mu.Unlock()
 			v.deferred = append(v.deferred, part)

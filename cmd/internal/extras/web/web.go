@@ -43,7 +43,7 @@ type Page struct {
 	plans   *plans
 }
 
-// api is the part of the admin API that the page reads.
+// api is the part of the admin API that the web page reads.
 type api struct {
 	adminpb.NodeClient
 	adminpb.GroupsClient
@@ -123,7 +123,7 @@ func (p *Page) render(r *http.Request, name string, node *adminpb.DescribeNodeRe
 	var out bytes.Buffer
 	err = panics.Catch(func() {
 		if err := templates().ExecuteTemplate(&out, name+".html", load(ctx, v)); err != nil {
-			panic(err) // panic again, because a template turns the panics of its functions into errors
+			panic(err) // ExecuteTemplate returns a panic in a template function as an error; handle it like any other panic
 		}
 	})
 	if err != nil {

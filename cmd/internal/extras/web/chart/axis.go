@@ -100,7 +100,7 @@ type Mark struct {
 // Marks returns a mark for each event. If two labels would overlap, only the event that comes first in events keeps its label. If
 // several marks have the same position, only the first one remains.
 func (a Axis) Marks(events []Event) (marks []Mark) {
-	const percentPerCharacter = 1.3 // a character's width in the narrowest window that shows all labels
+	const percentPerCharacter = 1.3 // a character's width, as a percentage of the chart; assumes the narrowest browser window in which the page shows all labels
 	var labels [][2]Percent
 	taken := map[int]bool{}
 	for _, e := range events {

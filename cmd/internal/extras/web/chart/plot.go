@@ -138,14 +138,15 @@ func summarize(line Line, format func(int64) string) string {
 		line.Name, format(values[0].Value), format(values[len(values)-1].Value), format(low), format(high))
 }
 
-// scale is a vertical axis with round labels. It uses floats, because clients can commit any offset.
+// scale is a vertical axis with round labels. It uses floats to avoid overflows, because clients can commit any int64 as an
+// offset.
 type scale struct {
 	low, step float64
 	steps     int
 }
 
-// newScale returns a scale with about three steps between low and high. The function round turns a step size into the next round
-// number.
+// newScale returns a scale with about three intervals between low and high. The parameter "round" is a function that rounds an
+// interval up to the next round number.
 func newScale(low, high int64, round func(float64) float64) scale {
 	step := round(max((float64(high)-float64(low))/3, 1, math.Abs(float64(high))/1e12))
 	first := math.Floor(float64(low)/step) * step
