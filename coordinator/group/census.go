@@ -35,7 +35,8 @@ func (c Census) add(k Kind, n int) {
 	}
 }
 
-// Resident returns the number of groups and offsets in memory. It must not be called during a step.
+// Resident returns the number of groups and offsets in memory. It must not be called while the machine handles a request or a
+// timer.
 func (m *Machine) Resident() (n int) {
 	for e := range m.dir.Unsorted() {
 		if !e.InMemory {

@@ -103,7 +103,7 @@ func (m *Machine) join(tok machine.Token, e *entry, r Join, out *output) {
 		out.Reply(tok, classic.JoinError(unknownMemberID, r.MemberID))
 	default:
 		m.deleteMembers(e, out)
-		e.members = &classicMembers{classic.New(e.id, m.now), &m.step} // empty since now, so that old offsets do not expire during the join
+		e.members = &classicMembers{classic.New(e.id, m.now), &m.step} // the group counts as empty from now on, so that its old offsets do not expire during the join
 		m.resize(e, m.hard.Group(e.id))
 		e.members.Join(tok, r, out)
 		// Write the new group, even if its first member was refused. Its members are written later, with the first
@@ -161,7 +161,7 @@ func (m *Machine) fireClassic(out *output) {
 	}
 }
 
-// endClassicStep acts on what a classic group has reported in a step.
+// endClassicStep acts on the results that a classic group has left in m.step, and resets them.
 func (m *Machine) endClassicStep(e *entry, out *output) {
 	m.counts.Evicted += m.step.TimedOut
 	if m.step.CheckExpiry {

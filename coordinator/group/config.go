@@ -33,8 +33,8 @@ type Config struct {
 	History bool // history.enable
 }
 
-// Configure changes the settings. It must not be called during a step. Running timers keep their times, and members
-// keep their session timeouts.
+// Configure changes the settings. Running timers keep their times, and members keep their session timeouts. Configure must not be
+// called while the machine handles a request or a timer.
 func (m *Machine) Configure(cfg Config) {
 	shorter := cfg.Retention < m.cfg.Retention
 	m.mustThaw = m.mustThaw || cfg.Consumer.Enabled && !m.cfg.Consumer.Enabled

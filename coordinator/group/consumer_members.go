@@ -150,8 +150,8 @@ func refuseConsumerDescribe(r ConsumerDescribe, code int16) *kmsg.ConsumerGroupD
 	return &resp
 }
 
-// RevokingSince returns when the oldest pending revocation in the shard began, or the zero time if there is none. It
-// visits every group, so it must not be called often, nor during a step.
+// RevokingSince returns when the oldest pending revocation in the shard began, or the zero time if there is none. It visits every
+// group, so it must not be called often. It must not be called while the machine handles a request or a timer.
 func (m *Machine) RevokingSince() (oldest time.Time) {
 	for e := range m.dir.Unsorted() {
 		if g := e.consumer(); g != nil {
@@ -190,7 +190,7 @@ func (m *Machine) thaw() {
 	}
 }
 
-// endConsumerStep acts on what a consumer group has reported in a step.
+// endConsumerStep acts on the Report that a consumer group has filled in, and resets it.
 func (m *Machine) endConsumerStep(e *entry, out *output) {
 	report := m.consumers.Report
 	m.consumers.Report, m.isUnlimited = consumer.Report{}, m.isUnlimited || report.Wrote

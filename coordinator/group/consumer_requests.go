@@ -6,7 +6,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/consumer"
 )
 
-// These aliases export the settings of consumer groups (KIP-848), and the catalog of topics whose partitions they assign.
+// These aliases export the types for the settings of consumer groups (KIP-848), and for the catalog, a snapshot of the cluster's
+// topics.
 type (
 	ConsumerConfig   = consumer.Config
 	ConsumerSettings = consumer.Settings
@@ -26,19 +27,20 @@ const (
 // NewCatalog returns a catalog that owns the given topics. Each later catalog of a process must have a higher version.
 func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCatalog(version, topics) }
 
-// ShareCatalog sets the source of the cluster's topics. Like the time, it is an input of the machine. The function
-// must not block. It returns nil while the topics are not known.
+// ShareCatalog sets the function that returns the cluster's topics, or nil while they are not known. The function must not block.
+// Its result is an input of the state machine, like the current time.
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
-// ShareSilence sets the function that reports whether all brokers have stopped answering. While it returns true, the machine
-// withholds the committed offsets from consumers. It does the same for a group that package membercheck holds.
+// ShareSilence sets the function that reports whether all brokers have stopped answering. While that function returns true, the
+// machine withholds the committed offsets from consumers. The machine also withholds the offsets of a held group, in which an
+// auto-commit may have skipped the records of a refused transaction (see package membercheck).
 func (m *Machine) ShareSilence(isSilent func() bool) {
 	m.consumers.OffsetsWait = func(id string) bool { return isSilent() || m.heldBy(m.dir.Find(id)) != nil }
 }
 
 // ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records. If so,
-// consumer groups skip the epochs that the removed records may have used. Classic groups skip nothing, because their members get
-// new random ids.
+// consumer groups skip the epochs that the removed records may have used, so that stale commits are refused. Classic groups need
+// not skip generations, because their members get new random ids.
 func (m *Machine) ShareRestored(was func() bool) { m.consumers.WasRestored = was }
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the
@@ -63,7 +65,7 @@ type ResolveRegex struct {
 }
 
 // Assign is an effect that asks the caller to compute a large assignment. The caller calls Run outside the shard's lock, and
-// sends the result to the machine. If no result arrives, a later step asks again.
+// sends the result to the machine. If no result arrives, the machine later emits another Assign.
 type Assign = consumer.Job
 
 // Assigned brings the result of an Assign. The response is a Done.

@@ -28,8 +28,8 @@ func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	return deleted
 }
 
-// dropPrivate deletes kcoord's own records about a group's set-aside offsets and refused commits. These records can exist even if
-// the group does not.
+// dropPrivate deletes the records that kcoord keeps about a group in addition to Kafka's: the saved offsets of deleted topics,
+// and the refused commits. These records can exist even if the group does not.
 func (m *Machine) dropPrivate(e *entry, out *output) {
 	e.dropSetAside(out)
 	e.dropRefused(out)

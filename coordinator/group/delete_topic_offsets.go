@@ -12,7 +12,7 @@ func (m *Machine) findTopics(r FindTopics) (found TopicsFound) {
 	for e := range m.dir.Unsorted() {
 		switch {
 		case !e.Stored:
-		case e.hasPending, e.hadPending && !e.wasLoaded: // a group that had pending offsets is still unloaded only if its load failed
+		case e.hasPending, e.hadPending && !e.wasLoaded: // groups with pending offsets are loaded when the shard opens, so in the second case the load has failed
 			found.Candidates = append(found.Candidates, e.id)
 		case !e.InMemory:
 			found.OnDisk = append(found.OnDisk, e.id)
@@ -37,8 +37,8 @@ func hasTopic(g *state.Group, topics map[string][16]byte) (has bool) {
 	return has
 }
 
-// removeTopicOffsets deletes a group's offsets of deleted topics, and sets them aside. It works for groups of all kinds
-// and in all states.
+// removeTopicOffsets deletes a group's offsets of deleted topics. If a topic may return, it sets the offsets aside: it keeps a
+// copy in a separate record. It works for groups of all kinds and in all states.
 func (m *Machine) removeTopicOffsets(e *entry, r setaside.Remove, out *output) (done setaside.Result) {
 	g := m.hard.Group(e.id)
 	if g == nil || e.quarantined {
@@ -69,7 +69,7 @@ func (m *Machine) removeTopicOffsets(e *entry, r setaside.Remove, out *output) (
 		if canReturn && newID == [16]byte{} && g.HasPending(topic, partition) {
 			done.HasPending = true
 			if kept[topic] == nil {
-				kept[topic] = []int32{} // write a set-aside record even without offsets: isHidden needs it
+				kept[topic] = []int32{} // write the topic's record even if it saves no offsets, because isHidden looks for that record
 			}
 			return
 		}

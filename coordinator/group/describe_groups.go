@@ -56,14 +56,14 @@ type Revision struct {
 	changes uint64
 }
 
-// Revision returns the current Revision of a group. It must not be called during a step.
+// Revision returns the current Revision of a group. It must not be called while the machine handles a request or a timer.
 func (m *Machine) Revision(id string) Revision {
 	e := m.dir.Find(id)
 	switch {
 	case e == nil || e.members == nil:
 		return Revision{}
 	case e.classic() != nil && e.members.Changes() == 0 && e.members.Empty():
-		return Revision{members: m.noMembers} // a call of ownMembers alone must not change the revision
+		return Revision{members: m.noMembers} // the revision must not change just because ownMembers has replaced noMembers with another empty group
 	}
 	return Revision{e.members, e.members.Changes()}
 }

@@ -23,7 +23,7 @@ type entry struct {
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported      change // the most urgent change that was reported since the latest Copy request
+	reported      change // the most urgent kind of offset change that Machine.report has passed on since the latest Copy request
 	isUnsampled   bool   // the group is in Machine.unsampled
 	wasLoaded     bool   // the group has been loaded since the shard opened
 	hadPending    bool   // the group had pending offsets when the shard opened
@@ -34,7 +34,7 @@ type entry struct {
 
 	habit history.Habit // how the group usually commits; set only while it is evicted (see saveHabits)
 
-	plainEnd storage.Offset // log position after the latest offset written outside a transaction since the shard opened
+	plainEnd storage.Offset // log position after the latest non-transactional offset record; covers only records written since the shard opened
 
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
@@ -164,13 +164,13 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.restoreHabits(e)
 }
 
-// KeepLoaded keeps a group in memory that was just loaded, because a request for it is expected soon. For eviction, the group
-// counts as last used before the given time. KeepLoaded must not be called during a step.
+// KeepLoaded keeps a newly loaded group in memory, because a request for it is expected soon. Eviction treats the group as if its
+// last use was earlier than the given time. KeepLoaded must not be called while the machine handles a request or a timer.
 func (m *Machine) KeepLoaded(id string, before time.Time) { m.dir.Expected(m.dir.Find(id), before) }
 
 // idle reports whether the group may be evicted.
 func (e *entry) idle() bool {
-	move := e.own.Move() // the phase Restored allows eviction, because a restore puts every group into it
+	move := e.own.Move() // a move in the phase Restored does not prevent eviction, because a restore puts every group into that phase
 	return !e.quarantined && !e.hasPending && (move == nil || move.Phase == ownership.Restored) && (e.members == nil || e.members.Idle())
 }
 

@@ -9,9 +9,10 @@ import (
 // moveGrace is how long a group's retention check is postponed while the group moves between kcoord and the broker.
 const moveGrace = time.Minute
 
-// checkPatience is how long the machine waits for a Check before it sends the Check again, in case the group could not be loaded.
-// The wait must not be too short, or the second Check would try to load a group that the first one has deleted. Such a load is
-// slow, because it must first copy all recent records of the shard's log to the key table.
+// checkPatience is how long the machine waits for the caller to send back a Check effect as a request. After that time the
+// machine emits the Check again, in case the group could not be loaded. The wait must not be too short, or the second Check would
+// try to load a group that the first one has deleted. Such a load is slow, because it must first copy all recent records of the
+// shard's log to the key table.
 const checkPatience = 30 * time.Second
 
 // Check is a request to delete the expired offsets of a group. If the group itself has expired, it is deleted too. The response
@@ -24,9 +25,9 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
-// ShareCalendar sets the function that returns the time left until a retention time has certainly passed. The function's argument
-// end is the date on which the retention time ends. After a jump of the clock, the time left can reach beyond that date. Like the
-// current time, the function's result is an input of the machine.
+// ShareCalendar sets the function that returns how long to wait until a retention time has certainly passed. The argument end is
+// the date on which the retention time ends. If the wall clock has jumped, the wait can last beyond that date. The function's
+// result is an input of the state machine, like the current time.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
@@ -43,7 +44,7 @@ func (m *Machine) expire(e *entry, out *output) {
 	if e.members == nil {
 		return // the group does not exist, is in quarantine or is not supported
 	}
-	if e.own.Move() != nil { // the group may only seem empty: a give-back removes members that will join again
+	if e.own.Move() != nil { // the group may only seem empty: kcoord removes the members when it gives a group back to the broker, and they join again
 		m.checkBy(e, m.now.Add(moveGrace))
 		return
 	}
@@ -77,8 +78,8 @@ func (m *Machine) expire(e *entry, out *output) {
 // applies. Otherwise the offset expires after the retention time. paused is true if none of the group's offsets may expire now.
 func (m *Machine) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool) {
 	start, paused := e.members.RetentionStart(o.Committed)
-	// Nothing in a consumer group expires while consumer groups are turned off. A downgrade may be deleting the group in several
-	// steps, and its subscriptions are incomplete meanwhile.
+	// Nothing in a consumer group expires while consumer groups are turned off. During that time a downgrade may be deleting the
+	// group's records bit by bit, so the group's subscriptions may be incomplete.
 	paused = paused || e.members.Kind() == kindConsumer && !m.cfg.Consumer.Enabled
 	if !o.Expires.IsZero() {
 		return o.Expires, paused
@@ -102,8 +103,8 @@ func (m *Machine) expireGroup(e *entry, out *output) {
 	}
 }
 
-// checkFirst checks the group whose retention check is the most overdue. It runs only as part of the periodic retention check, so
-// nothing expires between two of those, as in Kafka.
+// checkFirst checks the group whose retention check is the most overdue. It runs only as part of the periodic retention check.
+// So, as in Kafka, nothing expires between two periodic checks.
 func (m *Machine) checkFirst(out *output) {
 	e := m.expiry.First().Of
 	if e.InMemory {

@@ -14,8 +14,8 @@ import (
 // forwards a commit that names no current member. The response is a TxnCommitted.
 type GuardedCommit struct {
 	TxnCommit
-	// Committed holds the group's offsets at the broker. If it is nil and the machine denies the commit, the machine reports the
-	// denial without storing it. The caller then fetches the offsets, and asks again.
+	// Committed contains the group's offsets at the broker, which the machine needs to store a denied commit. If Committed is
+	// nil, the machine reports a denial but does not store it. The caller then fetches the offsets, and sends the request again.
 	Committed map[entity.TopicPartition]int64
 }
 

@@ -18,8 +18,8 @@ func (m *Machine) Opened(end storage.Offset) {
 	m.journal.Begin(int64(end))
 }
 
-// ShareTopicIDs sets the source of the topic ids for offsets whose records have none. Like the time, it is an input of
-// the machine. The function returns zero for an unknown topic.
+// ShareTopicIDs sets the function that returns the id of a topic, or zero for an unknown topic. The machine uses it for offsets
+// whose records have no topic id. Its result is an input of the state machine, like the current time.
 func (m *Machine) ShareTopicIDs(id func(topic string) [16]byte) { m.topicID = id }
 
 // ShareShortage sets the functions that report a lack of disk space. While isShort returns true, history events omit the metadata
@@ -29,8 +29,8 @@ func (m *Machine) ShareShortage(isShort, isBlocked func() bool) {
 	m.isShort, m.isBlocked = isShort, isBlocked
 }
 
-// remember adds history records for the events of a step to the step's output. It runs after the handler, and before the records
-// are applied. req is nil if a member's timer has caused the step.
+// remember adds to out the history records for the request or timer that the machine has just handled. It runs after the handler,
+// and before the records are applied. req may be nil, for example for a member's timer.
 func (m *Machine) remember(e *entry, req Request, out *output) {
 	if !m.cfg.History {
 		return
@@ -51,7 +51,8 @@ func (m *Machine) remember(e *entry, req Request, out *output) {
 	}
 }
 
-// rememberChanges writes a history event for any step that changes offsets, changes the group's owner, or deletes the group.
+// rememberChanges writes a history event if the records in out change offsets, change the group's owner (kcoord or the broker),
+// or delete the group.
 func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	ev := history.Event{Kind: history.Reset, Changes: changesOf(m.hard.Group(e.id), out.Records)}
 	if !slices.ContainsFunc(ev.Changes, func(c history.Change) bool { return c.After.Offset != history.None }) {
@@ -90,7 +91,8 @@ func (m *Machine) rememberChanges(e *entry, req Request, out *output) {
 	}
 }
 
-// startingFrom makes the changes of an import start from the broker's offsets: it stores these offsets in the field Before.
+// startingFrom sets the field Before of each change to the partition's offset at the broker, if atBroker has one. So the history
+// shows which of the broker's offsets an import has replaced.
 func startingFrom(atBroker map[entity.TopicPartition]history.Position, changes []history.Change) []history.Change {
 	for i, c := range changes {
 		if before, has := atBroker[entity.PartitionOf(c.Topic, c.Partition)]; has {
@@ -162,9 +164,9 @@ func (m *Machine) markUnsampled(e *entry) {
 	}
 }
 
-// resample schedules a sample of a group's offsets for the history. It does so only at the group's first load, and only if the
-// group has committed recently. The history may lack those last commits, because the shard may have closed before it sampled
-// them. Every group is loaded sooner or later, because the first retention check loads all groups.
+// resample asks for a new sample (a snapshot of a group's offsets) for the history, because the shard may have closed before it
+// sampled the group's last commits. It does so only at the group's first load, and only if the group has committed recently.
+// Every group is loaded sooner or later, because the first retention check loads all groups.
 func (m *Machine) resample(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && !e.wasLoaded && m.cfg.History {
 		recently := m.now.Add(-time.Hour)
@@ -177,8 +179,9 @@ func (m *Machine) resample(e *entry) {
 	e.wasLoaded = true
 }
 
-// Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call. Changes count only
-// while Config.History is set. The groups may since have been evicted or deleted. Unsampled must not be called during a step.
+// Unsampled returns the ids of the groups whose committed offsets may have changed since the previous call. It tracks changes
+// only while Config.History is set. The groups may since have been evicted or deleted. Unsampled must not be called while the
+// machine handles a request or a timer.
 func (m *Machine) Unsampled() (ids []string) {
 	for e := range m.unsampled {
 		e.isUnsampled, ids = false, append(ids, e.id)

@@ -31,8 +31,8 @@ func (s *Sender) IsTool() bool { return s.HasToolID() }
 
 var unknownSender = NewSender(history.Actor{}, 0)
 
-// splitSender splits a CommitBy into its Commit and its Sender, so that the rest of the machine only has to handle Commit. It
-// returns any other request unchanged.
+// splitSender splits a CommitBy into its Commit and its Sender, so that the other methods of Machine need not handle CommitBy. It
+// returns any other request unchanged, with unknownSender.
 func splitSender(req Request) (Request, *Sender) {
 	if r, is := req.(*CommitBy); is {
 		return r.Commit, r.Sender
@@ -116,7 +116,7 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 // writeCommit writes the history event of a commit, unless the event has no changes. It sets the event's kind, unless the caller
 // has set it to Reset.
 func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
-	if ev.Kind != history.Reset { // a change of only the metadata is normal for an application
+	if ev.Kind != history.Reset { // omit partitions whose offset stays the same: applications often commit just to change the metadata
 		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
 	}
 	ev.Changes = slices.DeleteFunc(ev.Changes, func(c history.Change) bool {
@@ -164,8 +164,8 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	m.writeEvent(r.Group, ev, m.journal.Repeat, out)
 }
 
-// successor returns the member that now owns one of the partitions in the commit r, whose sender is no longer a member. The
-// result is zero if there is no such owner, as during a rebalance.
+// successor returns the member that has taken over a partition from the sender of the commit r, if that sender is no longer a
+// member. The result is zero if no member owns any partition of r, as during a rebalance.
 func (m *Machine) successor(r TxnCommit) history.Actor {
 	e := m.dir.Find(r.Group)
 	if r.MemberID == "" || e.members == nil || e.members.Empty() {

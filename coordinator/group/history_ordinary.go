@@ -8,9 +8,10 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// A history.Habit tracks the commits of one partition, and only since the group was loaded. So it reports some ordinary commits
-// as unusual: after each start of kcoord, in a new group, and for a partition that some commits have omitted. This file looks at
-// all partitions of such a commit together, to decide whether it needs an event.
+// This file decides whether a commit that a history.Habit reports as unusual really needs a history event. It looks at all
+// partitions of the commit together. A Habit tracks the commits of just one partition, and only since the group was loaded. So it
+// reports some ordinary commits as unusual: after each start of kcoord, in a new group, and for a partition that some commits
+// have omitted.
 
 // maxReconnectPause limits the time between a partition's last commit before a reconnect and its first commit after it. After a
 // longer pause, the commit does not count as ordinary.
@@ -63,29 +64,29 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 	dropsEpoch := last.LeaderEpoch >= 0 && next.LeaderEpoch < 0
 	dropsMetadata := last.Metadata != "" && next.Metadata == ""
 	step, isOwn := next.Offset-last.Offset, last.Habit.IsOf(by)
-	usual := cmp.Or(last.Habit.Usual(), last.Offset) // if the usual advance is unknown, the offset is an upper bound for it
+	usual := cmp.Or(last.Habit.Usual(), last.Offset) // how far a commit usually advances the offset; if that is unknown, the last offset serves as an upper bound
 	switch {
 	case dropsEpoch, dropsMetadata:
 		return false
 	case step == 0:
 		return true
-	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // restore.Judge awaits this commit, unless the sender has already made one without this partition
+	case last.Habit.AwaitsNext(by) && !(isOwn && wasLeftOut): // restore.Judge needs an event for this commit, unless the same sender has committed in between without this partition
 		return false
-	case isOwn && usual == 0: // the consumer began at an empty partition, so there is no earlier advance to compare
+	case isOwn && usual == 0: // the consumer began at an empty partition, so it is not known how far its offset usually advances
 		return true
-	case wasLeftOut: // the advance may be the sum of several commits
+	case wasLeftOut: // earlier commits omitted the partition, so its offset may advance several times as far as usual
 		return !history.IsJump(step/history.JumpFactor, usual)
 	}
 	return !history.IsJump(step, usual)
 }
 
-// followReconnect reports whether the committers earlier and by are the same consumer, which has reconnected. If so, it transfers
-// the group's commit habits (history.Habit) to the new connection.
+// followReconnect reports whether the two committers are the same consumer, before and after a reconnect. If so, it transfers the
+// group's commit habits (history.Habit) to the new connection.
 //
-// This is a guess, because kcoord can identify a consumer that is not a group member only by its connection. Each condition below
+// This is a guess: if a consumer is not a group member, kcoord can identify it only by its connection. Each condition below
 // prevents some admin tool from being mistaken for that consumer.
 func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer, recs []state.Record) bool {
-	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // a tool may reset the partitions one by one
+	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // require most of the group's partitions in one commit, because a tool may reset them one by one
 		return false
 	}
 	moved, usual := 0, 0

@@ -11,12 +11,12 @@ import (
 // This file preserves a group's pace, which is how far its offsets usually advance, across an eviction and a restart. Without the
 // pace, the history could not tell a jump of an offset from an ordinary commit.
 
-// ShareSamples sets the function that decodes the record with a group's recent offset samples (see SamplesPrefix). Without this
-// function, the machine does not know after a restart how far a group's offsets usually advance.
+// ShareSamples sets the function that decodes the record with a group's recent samples, which are snapshots of its offsets (see
+// SamplesPrefix). Without this function, the machine does not know after a restart how far a group's offsets usually advance.
 func (m *Machine) ShareSamples(read func(value []byte) []history.Event) { m.readSamples = read }
 
-// SamplesPrefix returns the key prefix of the record with a group's recent offset samples, if the next load of the group should
-// apply that record too. Otherwise it returns nil.
+// SamplesPrefix returns the key prefix of the record that stores a group's recent samples (snapshots of its offsets, taken for
+// the history). It returns nil unless the next load of the group should apply that record too.
 func (m *Machine) SamplesPrefix(id string) []byte {
 	if e := m.dir.Find(id); e == nil || !e.Stored || e.wasLoaded || !m.cfg.History || m.readSamples == nil || len(id) > history.MaxID {
 		return nil
@@ -26,8 +26,9 @@ func (m *Machine) SamplesPrefix(id string) []byte {
 
 var samplesPrefix = history.RecentSamples.Prefix()
 
-// applySamples estimates how far the offsets of a group usually advance, while the group is being loaded. For each partition, it
-// takes the smallest advance from one sample to the next, or from a sample to the committed offset.
+// applySamples runs while a group is being loaded. It estimates how far the group's offsets usually advance, from the history's
+// samples (snapshots of the offsets). For each partition, it takes the smallest advance from one sample to the next, or from a
+// sample to the committed offset.
 func (m *Machine) applySamples(rec *state.Record) {
 	if !bytes.HasPrefix(rec.Key, samplesPrefix) || m.readSamples == nil {
 		return
@@ -59,8 +60,9 @@ func (m *Machine) applySamples(rec *state.Record) {
 	}
 }
 
-// saveHabits keeps a summary of how a group usually commits before the group is evicted. restoreHabits reads it when the group is
-// loaded again. Without it, the next commit would look unusual, and get an event in the history.
+// saveHabits runs before a group is evicted, and keeps a summary of how the group usually commits. restoreHabits reads the
+// summary when the group is loaded again. Without the summary, the next commit would look unusual, and get an event in the
+// history.
 func (m *Machine) saveHabits(e *entry) {
 	if g := m.hard.Group(e.id); g != nil && m.cfg.History {
 		e.habit = history.SharedHabit(g.Habits)

@@ -158,7 +158,7 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 	g.replyToSync(s, old, SyncError(fencedInstanceID))
 	mb := g.replace(old, id, r.Client)
 	s.Timers.cancel(&old.session)
-	g.renewSession(s, mb) // the new session has the old timeout; the new timeout applies from the next heartbeat on
+	g.renewSession(s, mb) // this uses the old member's session timeout; the request's timeout applies from the next heartbeat on
 	g.update(tok, mb, ps, r)
 	switch {
 	case g.state == completingRebalance: // the leader may already have sent an assignment for the old id
@@ -172,7 +172,7 @@ func (g *Group) joinAgain(s *Step, tok machine.Token, old *member, id string, ps
 		resp := g.joined(mb)
 		if r.SkipsAssignment {
 			resp.SkipAssignment = wasLeader
-		} else { // name the old leader id, so that the client does not send an assignment (KIP-814)
+		} else { // name the old member id as the leader, or the client would act as leader and send assignments (KIP-814)
 			resp.LeaderID, resp.Members = oldLeader, nil
 		}
 		g.replyToJoin(s, mb, resp)

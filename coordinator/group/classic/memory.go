@@ -14,8 +14,8 @@ const (
 	// must be able to grow, because the group's record stores only one protocol for each member, while the member's next
 	// JoinGroup contains all of them.
 	restoredGrowth = 8
-	// usualClientID is the length up to which a client id counts as usual. If a static member restarts with such a client id, the
-	// id's length is not checked against Config.MaxMemberBytes.
+	// usualClientID is the longest client id, in bytes, with which a static member can restart without the id being checked
+	// against Config.MaxMemberBytes.
 	usualClientID = 256
 )
 
@@ -88,7 +88,7 @@ func (g *Group) noteWritten() {
 }
 
 // mayGrow reports whether the node has memory for n more bytes. The argument members is the number of members that need these
-// bytes together. If memory is short, mayGrow adds a Refusal to the step.
+// bytes together. If memory is short, mayGrow sets s.Refused.
 func (g *Group) mayGrow(s *Step, n, members int, c Client) bool {
 	r := Refusal{Group: g.id, Client: kind.Client(c), Bytes: g.bytes + n - g.MemberBytes()}
 	if s.Config.MaxMemberBytes == 0 || r.Bytes <= 0 {

@@ -19,20 +19,21 @@ type Config struct {
 
 func (c *Config) maxBatch() int { return cmp.Or(c.MaxBatchBytes, machine.MaxBatch) }
 
-// Output receives the records and replies that a step produces.
+// Output receives the records and replies that a group produces.
 type Output interface {
 	Record(state.Record)
 	Reply(machine.Token, any)
 }
 
-// Step contains what a group needs during one step of the state machine.
+// Step contains what a group needs during a step, which is one call of the state machine.
 type Step struct {
 	Now    time.Time
 	Config Config
 	Timers *Timers
 	Rand   io.Reader // source of randomness for member ids
 	Out    Output
-	// UsedMemberBytes returns the sum of Group.MemberBytes for the whole node, as it was before the step.
+	// UsedMemberBytes returns the sum of Group.MemberBytes for the whole node, as it was before the current call of the state
+	// machine.
 	UsedMemberBytes func() int
 	// SessionGrace is extra time by which Load extends each session that it starts.
 	SessionGrace time.Duration

@@ -20,7 +20,7 @@ type Event struct {
 	Group     *Group
 	kind      eventKind
 	member    *member       // the member whose session ends; nil for other kinds of events
-	postponed time.Duration // by how much the event is later than the timer
+	postponed time.Duration // how long after the timer's deadline the event is really due
 }
 
 type eventKind uint8

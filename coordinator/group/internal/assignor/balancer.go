@@ -18,7 +18,7 @@ type balancer struct {
 	ranks []rankHeap
 
 	// The following fields describe the current topic.
-	heads   rankHeap // the lowest rank of each subscribed cohort
+	heads   rankHeap // the lowest rank of each cohort (members with equal subscriptions) that subscribes to the topic
 	takers  []member // the least loaded subscribers, which take partitions in turn
 	turn    int      // index of the next taker
 	changed []member // members that need a new entry in ranks; may have duplicates
@@ -33,7 +33,7 @@ func newBalancer(p *plan, load []int32) *balancer {
 }
 
 func (b *balancer) run() {
-	// Topics with many partitions for each subscriber come first, because they leave the least choice.
+	// Assign first the topics that have the most partitions per subscriber, because there is the least choice of owners for them.
 	topics := slices.Clone(b.topics)
 	slices.SortStableFunc(topics, func(x, y *topic) int {
 		return cmp.Or(cmp.Compare(len(y.owners)*x.subscribers, len(x.owners)*y.subscribers), cmp.Compare(x.subscribers, y.subscribers))
@@ -65,7 +65,7 @@ func (b *balancer) assignFree(t *topic) {
 
 // giver is a member with its partitions of one topic, in ascending order.
 type giver struct {
-	rank       rank // the member's rank before level moved any partition of the topic
+	rank       rank // the member's rank before balancer.level moved any partition of the topic
 	partitions []int
 }
 

@@ -16,14 +16,14 @@ type topic struct {
 	id          TopicID
 	number      uint32   // topics are numbered in the order in which discover finds them
 	owners      []member // the owner of each partition
-	cohorts     []int    // the cohorts that subscribe to it, ascending
+	cohorts     []int    // the cohorts (sets of members with equal subscriptions) that subscribe to the topic, ascending
 	subscribers int
 }
 
 // plan is an assignment under construction.
 type plan struct {
 	members  []Member
-	cohortOf []int      // the cohort of each member
+	cohortOf []int      // for each member, the index of its list in cohorts
 	cohorts  [][]member // the members with equal subscriptions; each list is ascending
 	topics   []*topic   // sorted by id
 	byID     map[TopicID]*topic

@@ -47,8 +47,9 @@ func (p *plan) fillQuotas(load []int32) {
 	}
 }
 
-// quotas returns the number of partitions that each member gets. If the partitions do not divide evenly, some members get one
-// more. The first members that already have that many are preferred. Any remaining extra partitions go to the last members.
+// quotas returns the number of partitions that each member gets. If the partitions do not divide evenly, some members get an
+// extra one. The extra partitions go first to members whose load already exceeds the even share, in order. Any that remain go to
+// the last members.
 func (p *plan) quotas(load []int32) []int {
 	total := 0
 	for _, t := range p.topics {

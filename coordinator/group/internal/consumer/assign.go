@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// maxInlineWork is the size of the largest assignment that a step computes itself, without a Job. The size is the sum of the
-	// numbers of members, subscriptions and partitions.
+	// maxInlineWork is the size of the largest assignment that the group computes itself, without a Job. The size is the sum of
+	// the numbers of members, subscriptions and partitions.
 	maxInlineWork = 4096
 	// jobTimeout is the time after which a Job is repeated, because it may be lost.
 	jobTimeout = 30 * time.Second
 )
 
-// Job is an effect that requests the computation of an assignment that is too large to compute within a step.
+// Job is an effect that asks the caller to compute an assignment that is too large to compute under the shard's lock.
 type Job struct {
 	Group string
 	input *snapshot
@@ -45,7 +45,7 @@ type snapshot struct {
 }
 
 type subscriber struct {
-	member         *member // Job.Run must not use this pointer, because it runs outside the step
+	member         *member // Job.Run must not use this pointer, because Run does not hold the shard's lock
 	id, instance   string
 	names, matches []string
 	regex          string
@@ -156,9 +156,8 @@ func (g *Group) Assigned(r Result) {
 	}
 }
 
-// storeTarget writes the target assignment of each member for which it has changed. The group epoch may have grown while the
-// result was being computed. storeTarget uses the result anyway, because a group that keeps changing would otherwise never get an
-// assignment.
+// storeTarget writes the target assignments in r for the members whose target has changed. It uses r even if the group epoch has
+// grown while r was being computed. Otherwise a group that keeps changing would never get an assignment.
 func (g *Group) storeTarget(r Result) {
 	for i, target := range r.targets {
 		mb := r.input.members[i].member

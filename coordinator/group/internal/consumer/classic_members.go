@@ -165,7 +165,7 @@ func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatRespon
 		return resp
 	}
 	g.renewSession(mb)
-	if g.classics == len(g.members) { // with only classic members, no ConsumerGroupHeartbeat updates the group
+	if g.classics == len(g.members) { // all members are classic and send no ConsumerGroupHeartbeat, so this request must update the group
 		cat := g.catalog()
 		if g.isDowngradePending && g.mayDowngrade(cat) {
 			g.downgrade(cat, g.meta.Epoch)

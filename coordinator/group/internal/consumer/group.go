@@ -48,9 +48,9 @@ type Group struct {
 	lag      catalogLag
 	regexes  regexRefresh
 	job      *snapshot // the assignment that is being computed; nil if there is none
-	// isIncomplete is set if an upgrade cannot keep the assignment of the classic group. That happens if the classic group was
-	// rebalancing, or if its assignment does not fit the topics. The step that upgrades the group must then raise the group
-	// epoch.
+	// isIncomplete is set if the conversion from a classic group cannot keep that group's assignment. That happens if the classic
+	// group was rebalancing, or if its assignment does not fit the topics. The request that converts the group must then raise
+	// the group epoch.
 	isIncomplete bool
 	// isDowngradePending means that the group must check again whether to become a classic group, because the cluster's topics
 	// may have been unknown at the last check.
@@ -66,7 +66,7 @@ func newGroup(s *Step, id string) *Group {
 	return g
 }
 
-// New writes and returns a group without members.
+// New creates a group without members, and writes the record of its epoch.
 func New(s *Step, id string) *Group {
 	g := newGroup(s, id)
 	g.putEpoch(g.meta.Epoch, 0)
@@ -161,7 +161,9 @@ func (g *Group) raiseEpoch(cat *Catalog, cause kind.Cause, mb *member) {
 // group.
 const longAgo = 1
 
-// finish ends a step that may have changed the group.
+// finish must run after a request or a timer that may have changed the group. It ends the rebalance if the group is empty or
+// stable. It also replaces the assignment timestamp 0, which marks an empty group, if the group has members and is not waiting
+// for an assignment.
 func (g *Group) finish() {
 	state := g.State()
 	if state != empty && state != assigning && g.target.AssignmentTimestamp == 0 {
@@ -172,7 +174,7 @@ func (g *Group) finish() {
 	}
 }
 
-// endRebalance reports the running rebalance, if there is one.
+// endRebalance ends the running rebalance, if there is one, and adds its report to Report.Rebalanced.
 func (g *Group) endRebalance(interrupted bool) {
 	if r := g.latest; r != nil && r.Running() {
 		r.Ended, r.Generation, r.Members, r.Interrupted = g.s.Now, g.meta.Epoch, len(g.members), interrupted

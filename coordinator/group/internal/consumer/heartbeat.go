@@ -30,7 +30,7 @@ func (r Heartbeat) Joins() bool { return r.MemberEpoch == joinEpoch }
 type Reply struct {
 	kmsg.ConsumerGroupHeartbeatResponse
 	// Resolve lists regular expressions of the group. The caller matches them against the topics that the member may describe,
-	// and sends the matches to the group. If the group gets none, a later reply asks again.
+	// and sends the result to the group. If no result arrives, a later reply lists the expressions again.
 	Resolve []string
 
 	memberID string // the response's MemberID points to this field, which saves an allocation
@@ -115,7 +115,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		if !r.Joins() {
 			g.renewSession(mb)
 		}
-		return nil, &Failure{Code: coordinatorLoadInProgress} // reply with an error, or the client would not send its changes again
+		return nil, &Failure{Code: coordinatorLoadInProgress} // the changes cannot be stored now; only an error makes the client send them again
 	}
 
 	cat, resubscribed := g.catalog(), false
@@ -220,7 +220,7 @@ func (r Heartbeat) applyTo(in info, maxBytes int) info {
 	return in
 }
 
-// checkChange checks whether a member may get the member id and the info next. It also checks that a new regular expression is
+// checkChange checks whether a member may get the given member id and info. It also checks that a new regular expression is
 // valid.
 func (g *Group) checkChange(mb *member, id string, next info) *Failure {
 	if regex := next.SubscribedTopicRegex.String; regex != "" && g.patterns[regex] == 0 {

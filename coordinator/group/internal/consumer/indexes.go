@@ -1,6 +1,6 @@
 package consumer
 
-// indexes are derived from the members' records, so that a step need not visit all members.
+// indexes are derived from the members' records, so that a request need not visit all members.
 type indexes struct {
 	statics   map[string]*member // by instance id
 	owners    owners             // counts both assigned partitions and those that are being revoked
@@ -21,7 +21,8 @@ func newIndexes() indexes {
 	}
 }
 
-// These sizes include records and indexes, but not the content of strings. A test compares them with the heap.
+// These are estimates of memory use, in bytes. They include records and indexes, but not the content of strings. A test compares
+// them with the measured use of the Go heap.
 const (
 	groupBytes     = 2048 // counted only if the group has members
 	memberBytes    = 1536
@@ -47,7 +48,8 @@ func namesBytes(names []string) (size int) {
 	return size
 }
 
-// count adds to a counter, and removes it at zero. It reports whether the key was added or removed.
+// count changes counts[key] by the given amount, and deletes the key if its count becomes zero. It reports whether the key was
+// added or deleted.
 func count[K comparable](counts map[K]int, key K, by int) bool {
 	n := counts[key] + by
 	if n == 0 {

@@ -34,7 +34,7 @@ func (g *Group) remove(cause kind.Cause, reason *string, members ...*member) {
 		g.downgrade(cat, g.meta.Epoch)
 		return
 	}
-	if cause == revocationTimeout || cause == joinTimeout { // start a new report, so that operators learn who held up the rebalance
+	if cause == revocationTimeout || cause == joinTimeout { // end the running rebalance and start another, whose report tells operators which member was late
 		g.endRebalance(true)
 	}
 	g.raiseEpoch(cat, cause, members[0])
@@ -62,8 +62,9 @@ func (g *Group) effective() *Settings {
 	return &g.s.Config.Settings
 }
 
-// useSettings stores the settings that came with a heartbeat. A newly loaded group does not know its own session timeout, and
-// starts its sessions with the node's. So useSettings also corrects the sessions of members that have been silent since the load.
+// useSettings stores the settings that came with a heartbeat. If they change the session timeout, it also corrects the sessions
+// of members that have been silent since the group was loaded. Those sessions started with the node's timeout, because a newly
+// loaded group does not know its own.
 func (g *Group) useSettings(settings *Settings) {
 	before := *g.effective()
 	if settings == nil {
@@ -92,7 +93,7 @@ func (g *Group) renewSession(mb *member) {
 	g.s.Timers.Set(&mb.session, g.s.Now.Add(timeout))
 }
 
-// setDeadline removes a member after its rebalance timeout, unless the deadline is cancelled before.
+// setDeadline starts a timer that removes the member after its rebalance timeout, unless the timer is cancelled first.
 func (g *Group) setDeadline(mb *member, cause kind.Cause) {
 	mb.deadline.Of.cause = cause
 	g.s.Timers.Set(&mb.deadline, g.s.Now.Add(millis(mb.info.RebalanceTimeoutMs)))
@@ -100,7 +101,7 @@ func (g *Group) setDeadline(mb *member, cause kind.Cause) {
 
 // RestartTimers gives all members new sessions, and new deadlines for giving up partitions.
 func (g *Group) RestartTimers() {
-	g.job = nil // a running Job's result may have been dropped while consumer groups were off
+	g.job = nil // stop waiting for a running Job, whose result may have been dropped while consumer groups were turned off
 	for _, mb := range g.sorted() {
 		g.stopTimers(mb)
 		g.renewSession(mb)

@@ -85,8 +85,8 @@ func shareProtocol(members []kind.Member) bool {
 	return len(members) == 0
 }
 
-// upgraded converts a classic member. It also returns the partitions that the member owned when it last joined.
-// mayAssignData means that the running rebalance may put user data into the assignments.
+// upgraded converts a classic member into a member of a consumer group. It also returns the partitions that the member owned when
+// it last joined. The argument mayAssignData is true if the running rebalance may put user data into the assignments.
 func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, mayAssignData bool) (mb *member, claimed holdings, problem string) {
 	const malformed = "the embedded consumer protocol is malformed"
 	var assignment kmsg.ConsumerMemberAssignment
@@ -105,7 +105,7 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, mayAssignData bool) 
 	if !ok {
 		return nil, nil, malformed
 	}
-	if mayAssignData && len(m.Assignment) == 0 { // only the subscription shows whether the assignor uses data (KAFKA-21828)
+	if mayAssignData && len(m.Assignment) == 0 { // without an assignment, only the subscription shows whether the assignor needs user data (KAFKA-21828)
 		assignment.UserData = sub.UserData
 	}
 	if needsUserData(used.Name, sub.UserData, assignment.UserData) {
@@ -137,13 +137,13 @@ func upgraded(cat *Catalog, r *kind.Roster, m *kind.Member, mayAssignData bool) 
 	return mb, claimed, ""
 }
 
-// needsUserData reports whether a member may depend on the user data in its assignment, which a consumer group cannot provide.
-// With the assignors range and roundrobin, it ignores data that equals the user data in the member's subscription. A librdkafka
-// leader copies that data into each assignment, whatever the assignor is.
+// needsUserData reports whether a member may depend on the user data in its assignment. A consumer group cannot provide such
+// data. A librdkafka leader copies the user data of each subscription into the member's assignment, whatever the assignor is. So
+// for the assignors range and roundrobin, needsUserData ignores user data that equals the subscription's.
 func needsUserData(assignor string, subscribed, assigned []byte) bool {
 	switch assignor {
 	case "cooperative-sticky", "sticky":
-		return false // the data only lists the member's earlier partitions, and changes with each join
+		return false // their user data only lists the member's earlier partitions, and changes with each join
 	case "range", "roundrobin":
 		return len(assigned) > 0 && !bytes.Equal(assigned, subscribed)
 	}

@@ -40,7 +40,8 @@ func (g *Group) Obstacle(checkSession func(member string, timeout time.Duration)
 	return ""
 }
 
-// Needs returns what the members require of the settings of another coordinator.
+// Needs returns the assignors and the classic session timeouts that the members use. Another coordinator must allow them to take
+// over the group.
 func (g *Group) Needs() (n kind.Needs) {
 	for _, mb := range g.sorted() {
 		if name := mb.info.ServerAssignor; name.Valid {
@@ -129,7 +130,7 @@ func (g *Group) Drain(r Heartbeat) (*Reply, *Failure) {
 	return nil, fail(fencedMemberEpoch, "The group moves to another coordinator. The member must rejoin.")
 }
 
-// RemoveAbsent removes the static members that have left and may return. They own partitions, but do not read them.
+// RemoveAbsent removes the static members that have left temporarily. Such members still own partitions, but do not read them.
 func (g *Group) RemoveAbsent() {
 	absent := slices.DeleteFunc(g.sorted(), func(mb *member) bool { return mb.epoch != staticLeaveEpoch })
 	if len(absent) > 0 {

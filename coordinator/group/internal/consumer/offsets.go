@@ -6,8 +6,8 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 )
 
-// MayCommit checks the member that commits offsets. If unlessOwner is true, the commit has an old member epoch. The caller then
-// ignores the error code if Owns is true for all partitions of the commit.
+// MayCommit checks the member that commits offsets. The result unlessOwner is true if the commit has an old member epoch. In that
+// case the caller ignores the error code if Group.Owns returns true for all partitions of the commit.
 func (g *Group) MayCommit(c kind.Committer) (code int16, unlessOwner bool) {
 	mb := g.members[c.MemberID]
 	switch {

@@ -3,7 +3,7 @@ package consumer
 // owners counts for each partition how many members own it. A partition has at most one owner, unless a classic assignor gave it
 // to several members. So most partitions need only one bit.
 type owners struct {
-	bits  map[partition]uint64 // one bit for each partition; each entry covers 64, and its key is the first of them
+	bits  map[partition]uint64 // one bit for each partition; an entry covers 64 partitions, and its key is the first of those
 	extra map[partition]int    // the number of owners beyond the first
 	total int                  // partitions that have an owner
 }

@@ -12,7 +12,7 @@ type memberState int8
 const (
 	settled    memberState = iota // the member has the target assignment of its epoch
 	unrevoked                     // the member must give up partitions before it gets the next epoch
-	unreleased                    // the member waits until others release its partitions, or it can fetch their offsets
+	unreleased                    // the member waits for new partitions: others still own them, or their offsets cannot be fetched yet
 )
 
 // isKnown reports whether s is one of the states that kcoord knows. A later version of Kafka may have written another one.

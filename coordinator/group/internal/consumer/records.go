@@ -31,8 +31,8 @@ func (g *Group) putEpoch(epoch int32, topicsHash int64) {
 	g.write(&groupmeta.ConsumerGroupMetadataKey{Group: g.id}, &g.meta)
 }
 
-// putTargetEpoch writes the epoch and the time of a target assignment, which completes that assignment. The time at is in
-// milliseconds since 1970.
+// putTargetEpoch completes a target assignment by writing its epoch and its timestamp. The timestamp is in milliseconds since
+// 1970.
 func (g *Group) putTargetEpoch(epoch int32, at int64) {
 	g.target.AssignmentEpoch, g.target.AssignmentTimestamp = epoch, at
 	g.write(&groupmeta.ConsumerGroupTargetAssignmentMetadataKey{Group: g.id}, &g.target)
@@ -140,7 +140,8 @@ func (g *Group) index(mb *member, by int) {
 	g.indexCurrent(mb, by)
 }
 
-// noteRevoking notes since when a member has partitions that it must give up.
+// noteRevoking sets mb.revokingSince when the member begins to have partitions that it must give up, and clears it when none are
+// left.
 func (g *Group) noteRevoking(mb *member) {
 	switch {
 	case len(mb.revoking) == 0 && !slices.ContainsFunc(mb.assigned, func(h holding) bool { return !mb.isTarget(h.partition) }):

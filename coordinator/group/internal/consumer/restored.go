@@ -1,25 +1,28 @@
 package consumer
 
-// A member keeps its id when it joins again, so only its epoch marks a late commit as stale. A restored log does not show which
-// epochs were used after the backup: it may even lack the group, or have been restored before. A downgrade deletes the group's
-// epoch too. So after a restore or a downgrade, the first member of a group gets an epoch that is computed from the clock and
+// After a restore or a downgrade, the first member of a group gets an epoch that is computed from the clock. The computed value
 // grows by one each millisecond.
 //
-// These epochs wrap after 12 days. That is safe, because a commit with a higher epoch than the member's is refused too.
+// The purpose is to avoid epochs that were used before. A member keeps its id when it joins again, so only its epoch marks a late
+// commit as stale. But a restored log does not show which epochs were used after the backup. That log may even lack the group, or
+// may have been restored before. A downgrade deletes the group's epoch too.
+//
+// The computed epochs wrap after 12 days. That is safe, because a commit with a higher epoch than the member's is refused too.
 const (
-	firstClockEpoch = 1 << 29 // higher than the epochs of groups that count from 1
+	firstClockEpoch = 1 << 29 // higher than the epoch of a group that has counted up from 1
 	clockEpochs     = 1 << 30 // leaves 2^29 epochs before an overflow
 	maxAheadOfClock = 1 << 16
 )
 
-// unusedEpoch returns the epoch from which a group continues when its first member joins. That is the current epoch, unless a
-// restore or a downgrade has removed records.
+// unusedEpoch returns the epoch from which a group continues when its first member joins. Normally that is the current epoch. If
+// a restore or a downgrade has removed records, it returns an epoch that is computed from the clock, unless the current epoch is
+// slightly ahead of that one.
 func (s *Step) unusedEpoch(current int32) int32 {
 	if !s.WasRestored() {
 		return current
 	}
 	epoch := firstClockEpoch + int32(s.Now.UnixMilli()%clockEpochs)
-	if current >= epoch && current-epoch < maxAheadOfClock { // a burst of rebalances can overtake the clock
+	if current >= epoch && current-epoch < maxAheadOfClock { // after a burst of rebalances, the group's epoch can be ahead of the epoch that the clock gives
 		return current
 	}
 	return epoch

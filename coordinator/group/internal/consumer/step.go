@@ -9,13 +9,13 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/timerheap"
 )
 
-// Output takes the records and effects of a step. An effect is a Job or a kind.Refusal.
+// Output receives the records and effects that a group produces. An effect is a Job or a kind.Refusal.
 type Output interface {
 	Record(state.Record)
 	Effect(any)
 }
 
-// Step contains what the consumer groups of a shard need during a step of the state machine.
+// Step contains what the consumer groups of a shard need during a step, which is one call of the state machine.
 type Step struct {
 	Now            time.Time
 	Config         Config
@@ -25,9 +25,10 @@ type Step struct {
 	Timers         timerheap.Heap[Event]
 	Rand           io.Reader // source of randomness for member ids
 	Out            Output
-	// Catalog returns the cluster's topics, or nil. Two calls in one step may return different catalogs.
+	// Catalog returns the cluster's topics, or nil. The result may change even while the state machine handles one request.
 	Catalog func() *Catalog
-	// UsedMemberBytes returns how many bytes of memory all group members on this node took before the step.
+	// UsedMemberBytes returns how many bytes of memory all group members on this node took before the current call of the state
+	// machine.
 	UsedMemberBytes func() int
 	// WasRestored reports whether a restore, a recovery or a downgrade has ever removed records from the log.
 	WasRestored func() bool
@@ -43,15 +44,16 @@ type Step struct {
 	Report
 }
 
-// Report tells the state machine what happened in a step. The group sets its fields, and the machine resets them.
+// Report tells the state machine what happened while a group handled a request or a timer. The group sets the fields, and the
+// machine resets them.
 type Report struct {
 	Rebalanced  []kind.Rebalance // rebalances that ended
 	Wrote       bool
 	Epochs      int64 // how often the group epoch grew
 	TimedOut    int64 // members that were removed because they were silent or late
 	CheckExpiry bool  // offsets or the group itself may have expired
-	// Downgrade is set if a classic group must take over the members. The machine then discards the step's records,
-	// and deletes the consumer group.
+	// Downgrade is set if a classic group must take over the members. The state machine then discards the records of the current
+	// call, and deletes the consumer group.
 	Downgrade *kind.Roster
 }
 

@@ -18,11 +18,12 @@ const maxLag = 10 * time.Second
 
 // catalogLag tracks whether the current catalog of topics is older than the catalog that the group used before it was loaded.
 type catalogLag struct {
-	highest []partition // the highest assigned partition of each topic, until a catalog contains it
+	highest []partition // the highest assigned partition of each topic; the list shrinks as catalogs confirm that these partitions exist
 	since   time.Time   // when the group first saw a catalog
 }
 
-// expectTargets makes a loaded group wait for a catalog that contains its target assignment.
+// expectTargets makes a newly loaded group wait until the catalog of topics lists all partitions of the group's target
+// assignment.
 func (g *Group) expectTargets() {
 	highest := map[assignor.TopicID]int32{}
 	for _, mb := range g.members {
@@ -34,7 +35,7 @@ func (g *Group) expectTargets() {
 		g.lag.highest = append(g.lag.highest, partition{topic, number})
 	}
 	slices.SortFunc(g.lag.highest, partition.compare)
-	g.catalog() // the wait begins now if there is a catalog
+	g.catalog() // starts the maxLag timeout if the cluster's topics are already known
 }
 
 // catalog returns the topics, or nil if they are not known. After a restart or a failover, the catalog may come from a broker
@@ -60,7 +61,7 @@ func (g *Group) catalog() *Catalog {
 // topicScan summarizes the group's subscribed topics, as one catalog lists them.
 type topicScan struct {
 	version    int64 // version of the scanned catalog
-	isDone     bool  // there was a scan
+	isDone     bool  // the topics have been scanned
 	isValid    bool  // the group's subscribed topics have not changed since the scan
 	hash       int64
 	partitions int
@@ -99,10 +100,10 @@ func (g *Group) noticeTopics(cat *Catalog) {
 
 // regexRefresh remembers when the group's regular expressions were matched against the topics.
 type regexRefresh struct {
-	askedAt    time.Time // when a reply last asked for a resolution; zero if none is outstanding
+	askedAt    time.Time // when a reply last asked the caller to match the expressions; zero if no result is outstanding
 	resolvedAt time.Time
-	// attempts is not stored, so it is empty after the group is loaded. Storing it would be useless: each attempt contains the
-	// version of a catalog, and such versions cannot be compared across processes.
+	// attempts is empty after the group is loaded, because no record stores it. Each attempt contains the version of a catalog of
+	// topics, and these versions have no meaning in another process.
 	attempts map[string]attempt // by expression
 	oldest   int64              // the lowest version in attempts
 }
@@ -120,7 +121,7 @@ func (r *regexRefresh) note(regex string, a attempt) {
 	r.attempts[regex] = a
 }
 
-// minRegexRefresh is the least time between two resolutions for one group, as in Kafka.
+// minRegexRefresh is the least time before a group's regular expressions are matched against the topics again, as in Kafka.
 const minRegexRefresh = 10 * time.Second
 
 // dueRegexes returns the group's regular expressions if it is time to resolve them.
@@ -139,7 +140,8 @@ func (g *Group) dueRegexes(cat *Catalog) []string {
 	return slices.Sorted(maps.Keys(g.patterns))
 }
 
-// isRecent reports whether less than a duration has passed since a time. It is false if the clock was set back.
+// isRecent reports whether the given time is less than d ago. It returns false for a time in the future, as after the clock was
+// set back.
 func (g *Group) isRecent(at time.Time, d time.Duration) bool {
 	return !g.s.Now.Before(at) && g.s.Now.Before(at.Add(d))
 }
@@ -154,11 +156,11 @@ func (g *Group) checkSpeed(regex string) *Failure {
 	return &Failure{invalidRegularExpression, err.Error()}
 }
 
-// Resolve stores the topics that match each of some regular expressions. The argument version identifies the catalog of topics
-// that was searched. An expression in tooSlow keeps its previous topics. If the node has no memory for the new topics, Resolve
-// stores nothing, and the group asks again later.
+// Resolve stores the matching topics of some regular expressions. The argument version identifies the catalog of topics that was
+// searched. tooSlow lists the expressions whose matching has timed out; they keep their previous topics. If the node has no
+// memory for the new topics, Resolve stores nothing, and a later heartbeat reply lists the expressions again.
 func (g *Group) Resolve(topics map[string][]string, tooSlow []string, version int64) {
-	isWanted := func(regex string) bool { // a later resolution may have overtaken this one
+	isWanted := func(regex string) bool { // the group may already have a result from a newer catalog
 		return g.patterns[regex] > 0 && version >= g.regexes.attempts[regex].version
 	}
 	growth := 0
