@@ -51,14 +51,14 @@ type Keeper struct {
 	samples, dropped atomic.Int64 // see Stats
 	latestRound      atomic.Int64 // how long the latest round of samples took, in nanoseconds
 	topicsSince      atomic.Int64 // see Stats
-	mustWalk         atomic.Bool  // the settings are new, or the latest walk has failed
+	mustWalk         atomic.Bool  // a pass over the whole history is due, because the settings are new or the latest pass has failed
 	hints            hints
 	changes          changeLog
 	recording        recording
 
 	// Only the goroutine that runs walk uses these fields.
 	grownBeforeWalk int64     // the part of grown that the running walk will measure
-	warned          time.Time // when a walk last logged that it has dropped events
+	warned          time.Time // when a pass over the history last logged that it has dropped events
 }
 
 // New returns the keeper of some shards. It reads nothing.
@@ -76,7 +76,7 @@ func New(c Config, groups shards.Groups, txns shards.Txns, dates *calendar.Calen
 	return k
 }
 
-// Configure changes the limits and the interval, from the next round on.
+// Configure changes the history's limits and its sample interval. The background work uses them from its next pass on.
 func (k *Keeper) Configure(c Config) {
 	c.Retention, c.MaxBytes, c.SampleInterval = cmp.Or(c.Retention, 30*24*time.Hour), cmp.Or(c.MaxBytes, 1<<30), cmp.Or(c.SampleInterval, time.Minute)
 	if previous := k.config.Swap(&c); previous == nil || *previous != c {
@@ -99,7 +99,7 @@ func (k *Keeper) Spacing(age time.Duration) time.Duration {
 	return max(k.MinSpacing(age), time.Duration(k.latestRound.Load()))
 }
 
-// Written counts an event that a machine has written. It does not wait for the disk.
+// Written counts an event that a shard's state machine has written. It does not wait for the disk.
 func (k *Keeper) Written(w history.Written) {
 	k.grown.Add(diskSize(w.Bytes))
 	k.hints.addNew(w)

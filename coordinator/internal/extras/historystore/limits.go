@@ -15,7 +15,7 @@ type limits struct {
 // limits returns the current limits on the age and the size of a history. share is the most disk space that one group or
 // transactional id may take. Callers that need only the age limits pass 0.
 func (k *Keeper) limits(share int64) limits {
-	const minFuture = 24 * time.Hour // after a crash, the calendar may have missed some minutes of a clock jump
+	const minFuture = 24 * time.Hour // a margin, because a crash can make k.dates miss some minutes of a clock jump
 	retention, now := k.config.Load().Retention, time.Now()
 	earliest, latest := k.dates.Range(retention)
 	forThinning, _ := k.dates.Range(hourlyAge)

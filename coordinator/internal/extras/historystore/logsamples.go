@@ -18,8 +18,8 @@ const topicKind entity.Kind = 't'
 
 var errNoSpace = errors.New("the disk is short of space")
 
-// AddLogSamples stores samples of topics in one step, and waits until they are durable. Each topic's samples must be sorted by
-// time.
+// AddLogSamples stores samples of the topics' start and end offsets in one write, and waits until they are durable. Each topic's
+// samples must be sorted by time.
 func (k *Keeper) AddLogSamples(ctx context.Context, byTopic map[string][]history.LogSample) error {
 	if k.disk.Level() >= diskspace.Blocked {
 		return errNoSpace

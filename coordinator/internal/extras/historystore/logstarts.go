@@ -6,8 +6,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// AddLogStarts records that a commit has moved offsets that were below their partition's log start offset to the log start or
-// beyond. It waits until the record is durable. The argument commit is the key of the commit's event.
+// AddLogStarts records that a commit has moved out-of-range offsets. These offsets were below their partitions' log start
+// offsets, and are now at or above them. AddLogStarts waits until the record is durable. The argument commit is the key of the
+// commit's event.
 func (k *Keeper) AddLogStarts(ctx context.Context, shard int, commit history.Key, starts []history.LogStart) error {
 	const unusedByJournals = 1 << 61
 	key := commit

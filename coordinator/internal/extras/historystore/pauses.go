@@ -43,8 +43,8 @@ func (r *recording) applyTo(stored []pause) []pause {
 }
 
 // Passed tells the keeper that the watcher has read a change that was made at the given time. If the history is off, that change
-// is not recorded. So the keeper moves the start of the current gap in the history back to that time, even if kcoord was not
-// running then. Only one goroutine may call Passed.
+// is not recorded, so the period that the history reports as a gap must include it. Passed therefore moves the start of that
+// period back to the given time, even if kcoord was not running then. Only one goroutine may call Passed.
 func (k *Keeper) Passed(millis int64) {
 	if r := &k.recording; !r.isOn && millis < r.since.Load() {
 		r.since.Store(millis)

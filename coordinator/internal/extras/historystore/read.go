@@ -76,8 +76,8 @@ type reading struct {
 	history.Query
 	samples    []record
 	events     []record // chunks of events, and deletions
-	single     []record // the stream history.Events, which can be long until the next walk packs it
-	singleSize int64    // the size of single on disk
+	single     []record // the records of history.Events, one for each event; there can be many until background work packs them
+	singleSize int64    // the size on disk of the records in r.single
 }
 
 func (r *reading) streams() []history.Stream {
@@ -94,14 +94,14 @@ func (r *reading) streams() []history.Stream {
 // endOf returns an upper bound for the times of the events or samples in a record.
 func endOf(r *record) time.Time {
 	c, _ := r.header()
-	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only a group's event can be repeated, which extends it past the time of its key
+	if hasSamples(r.Stream) || r.Kind == entity.Txn { // only a group's event record can cover repetitions of the event, and so end after the time in its key
 		return time.UnixMilli(c.last)
 	}
 	return time.UnixMilli(c.last).Add(history.RepeatWindow)
 }
 
-// add keeps a copy of a record if the query may select one of its entries. If there are too many records of single events, it
-// drops the oldest ones, and excludes the time up to them from the result.
+// add keeps a copy of a record if the query may select one of its entries. Events that are not packed into chunks have a size
+// limit. Above that limit, add drops the oldest of these events, and moves the start of the query past them.
 func (r *reading) add(rec record) {
 	if c, _ := rec.header(); !r.Overlaps(time.UnixMilli(c.first), endOf(&rec)) {
 		return
@@ -125,8 +125,8 @@ func (r *reading) add(rec record) {
 	}
 }
 
-// skipUntil makes the read leave out all entries at or before t. Once a read has dropped an event, it must not return samples
-// that are older than this event.
+// skipUntil makes the read leave out all events and samples at or before t. A read calls it when it drops an event, because the
+// result must not have samples that are older than a dropped event.
 func (r *reading) skipUntil(t time.Time) {
 	if !t.Before(r.Since) {
 		r.Since = t.Add(time.Millisecond)
@@ -184,8 +184,8 @@ func (r *reading) exactEvents() []history.Event {
 		return cmp.Or(endOf(&b).Compare(endOf(&a)), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	asked := r.Query
-	// Also accept the millisecond before Since. An event from that millisecond has the same timestamp as the last skipped event,
-	// but may be the newer of the two.
+	// When the read drops an event, it moves Since to the next millisecond. Another event may have the same timestamp as the
+	// dropped one, but be newer. So also accept the millisecond before Since.
 	isWanted := func(at time.Time) bool { return !at.Before(r.Since.Add(-time.Millisecond)) }
 	var stored []event
 	for i := 0; i < len(records) && isWanted(endOf(&records[i])); i++ {
@@ -197,7 +197,7 @@ func (r *reading) exactEvents() []history.Event {
 			}
 		}
 		isFarBeyondLast := r.Last > 0 && len(found) > 2*r.Last
-		if changes > maxChanges+maxChanges/4 || isFarBeyondLast { // allow some excess, so that cut does not sort after each record
+		if changes > maxChanges+maxChanges/4 || isFarBeyondLast { // allow some excess, because each call of cut sorts all the events
 			cut()
 		}
 	}

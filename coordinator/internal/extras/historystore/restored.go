@@ -11,8 +11,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// MarkRestored adds an event to each group of a restored log. The event says that the log was complete up to the time until. Each
-// group needs its own event, so that trimming cannot drop the event while it keeps the group's earlier offsets.
+// MarkRestored adds an event to each group of a restored log. The event says that the log was complete up to the time in the
+// argument until. Each group needs its own event, because histories are trimmed separately. A shared event could be dropped while
+// a group still has offsets from before the restore.
 func (k *Keeper) MarkRestored(until time.Time) error {
 	if !k.config.Load().Enabled {
 		return nil

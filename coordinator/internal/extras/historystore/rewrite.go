@@ -41,8 +41,8 @@ func rewrite(name entity.Name, old []record, l limits) (records []record, droppe
 		samples, minor, major := c.packSamples(), c.packEvents(c.minor, minorEvents, l.now), c.packEvents(c.major, majorEvents, l.now)
 		records = slices.Concat(samples, minor, major, c.unknown)
 		excess := sizeOf(records) - l.share
-		// The latest sample of the offsets is worth more than the oldest reset event. So the last remaining sample may be dropped
-		// only if it is huge.
+		// The latest sample of the offsets is worth more than the oldest major event, such as a reset. So major events are
+		// dropped before the last remaining sample, unless that sample is huge.
 		hasHugeSample := len(c.samples) == 1 && sizeOf(samples) > l.share/2
 		canThin := len(c.samples) > 1 || hasHugeSample
 		switch {
@@ -130,7 +130,7 @@ func (c *contents) dropMajor(n int) {
 	c.dropped += n
 	last := c.major[n-1]
 	if e, ok := history.DecodeEvent(last.value); ok {
-		last.at = max(last.at, e.At.UnixMilli()) // a repeated event ends after the time of its key
+		last.at = max(last.at, e.At.UnixMilli()) // one record can cover repetitions of its event, so the event may end after the time in the key
 	}
 	c.major, c.samples = c.major[n:], slices.DeleteFunc(c.samples, func(s sample) bool { return s.at <= last.at })
 }

@@ -19,8 +19,8 @@ const (
 	maxRecentSamples = 16
 	maxRecentBytes   = 2 << 10
 
-	// These pauses limit the CPU time of sampling, and of the storage work that it causes (folds and compactions). They add up to
-	// one second for 250 groups with ten partitions each.
+	// These pauses limit the CPU time of sampling, and of the storage work that it causes: copying records from the log to the
+	// key table, and compactions. The pauses add up to one second for 250 groups with ten partitions each.
 	pausePerGroup  = 3200 * time.Microsecond
 	pausePerOffset = 80 * time.Microsecond
 	pausePerLoad   = 5 * time.Millisecond
@@ -29,7 +29,8 @@ const (
 	stepPause = 800 * time.Millisecond
 )
 
-// keepSampling starts a round after each interval. If a round takes longer, the next one follows at once.
+// keepSampling samples the offsets of the changed groups in all shards, once in each SampleInterval. If one pass takes longer
+// than that, the next one follows at once.
 func (k *Keeper) keepSampling(ctx context.Context) {
 	for began := time.Now(); wait.Sleep(ctx, k.config.Load().SampleInterval-time.Since(began)) == nil; {
 		began = time.Now()
@@ -44,7 +45,7 @@ func (k *Keeper) keepSampling(ctx context.Context) {
 
 func (k *Keeper) sampleShard(ctx context.Context, i int) error {
 	if k.disk.Level() >= diskspace.Blocked {
-		return nil // the groups stay marked as unsampled, so a later round samples them
+		return nil // the groups stay marked as unsampled, so a later call samples them
 	}
 	s := sampler{k: k, shard: k.groups[i], store: k.stores[i]}
 	if err := shards.Look(s.shard, func(m *group.Machine) { s.machine, s.ids = m, m.Unsampled() }); err != nil {

@@ -42,12 +42,13 @@ func (s *store) locked(ctx context.Context, f func() error) error {
 	}
 }
 
-// put writes records in one step, and waits until they are durable.
+// put writes records to the shard together, and waits until they are durable.
 func (s *store) put(ctx context.Context, records []history.Record) error {
 	return putAll(ctx, []*store{s}, records)
 }
 
-// awaitDurable waits until all earlier steps of some shards are durable. It fails if this node no longer leads.
+// awaitDurable waits until all earlier writes to the shards of the given stores are durable. It fails if this node no longer
+// leads.
 func awaitDurable(ctx context.Context, stores ...*store) error { return putAll(ctx, stores, nil) }
 
 func putAll(ctx context.Context, stores []*store, records []history.Record) error {

@@ -22,9 +22,9 @@ type usage struct {
 	oldest, newest int64
 
 	single       int   // events that have their own records, but could be packed
-	singleSize   int64 // the size of the events that single counts
+	singleSize   int64 // the total size of the events that have their own records, but could be packed
 	samples      int
-	surplus      int   // samples that thinning would certainly delete
+	surplus      int   // the offset samples that a rewrite would certainly delete, because they are too close together for their age
 	latestSample int64 // the time of the latest sample in the records added so far
 }
 

@@ -55,8 +55,9 @@ func (k *Keeper) awaitWalk(ctx context.Context) error {
 	return wait.Sleep(ctx, left)
 }
 
-// pauseWalk throttles a walk, unless the history grows faster than the walk proceeds. In that case, the clients that write the
-// events cause much more work than the walk does.
+// pauseWalk throttles a walk, which is a pass over the whole history. It skips the pause if the history has grown by more than an
+// eighth of its limit during the walk. The extra load then matters little, because the clients that write so many events cause
+// much more work than the walk does.
 func (k *Keeper) pauseWalk(ctx context.Context, d time.Duration) error {
 	if k.grown.Load()-k.grownBeforeWalk > int64(k.config.Load().MaxBytes/8) {
 		d = 0
@@ -162,7 +163,7 @@ func (k *Keeper) trim(ctx context.Context, s *store, shares shares) error {
 	return b.flush(ctx)
 }
 
-// rewrites collects entities of a shard, and rewrites their histories in one step.
+// rewrites is a batch of groups or transactional ids in one shard, whose histories are rewritten together.
 type rewrites struct {
 	k    *Keeper
 	s    *store

@@ -29,8 +29,8 @@ type note struct {
 	history.Passage
 	at, answered time.Time // when the request and its outcome were announced
 	// isOverdue means that the broker has answered the request, but that the watcher has since read the log to its end without
-	// finding the request's records. An overdue request is kept only if it is a deletion, because Kafka 3 answers before it has
-	// replicated the tombstones.
+	// finding the request's records. The watcher forgets an overdue request unless it is a deletion. A deletion's tombstones may
+	// still appear, because Kafka 3 answers before it has replicated them.
 	isOverdue bool
 }
 

@@ -61,7 +61,7 @@ func (s *session) beginComparisons(ids []string) (all []*comparison) {
 }
 
 // isKcoords reports whether kcoord owns a group. It also returns true if kcoord has deleted the group, because the broker may
-// still have the mirror's copy.
+// still have the offsets that kcoord had copied there.
 func (s *session) isKcoords(id string) bool {
 	isOwn, _, err := s.o.Owner(id)
 	if isOwn || err != nil {
@@ -205,7 +205,7 @@ func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
 			c.dropChanged(g)
 			if c.differs() {
 				suspects = append(suspects, c)
-				c.partition.isSuspect = true // other groups may differ too, and the caller may give up before a second answer confirms this one
+				c.partition.isSuspect = true // have the sweeper check the whole partition: other groups may differ too, and the caller may give up before this difference is confirmed
 			} else {
 				g.askedAt = max(g.askedAt, c.takenAt)
 			}
@@ -214,9 +214,8 @@ func (s *session) keepUnexplained(all []*comparison) (suspects []*comparison) {
 	return suspects
 }
 
-// dropChanged drops the differences between the watcher's copy of a group and the coordinator's answer that are out of date. That
-// is the case if the differing part of the copy has changed since the comparison began. The copy is then at least as new as the
-// answer.
+// dropChanged drops the outdated differences between the watcher's copy of a group and the coordinator's answer. A difference is
+// outdated if that part of the copy has changed since the comparison began. The copy is then at least as new as the answer.
 func (c *comparison) dropChanged(g *group) {
 	isRevised := g.revision != c.revision
 	c.membersDiffer = c.membersDiffer && !isRevised
@@ -224,7 +223,7 @@ func (c *comparison) dropChanged(g *group) {
 		_, o := g.find(d.copied.topic, d.copied.partition)
 		if !d.copied.hasOffset() {
 			hasCome := o != nil && o.offset >= 0
-			return hasCome || isRevised // if the group has changed, the offset may have been committed and deleted meanwhile
+			return hasCome || isRevised // if the group has changed during the comparison, the missing offset may have been committed and then deleted
 		}
 		return o == nil || o.at != d.copied.at || o.offset != d.copied.offset.offset || o.committed != d.copied.committed
 	})

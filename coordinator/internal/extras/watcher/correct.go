@@ -65,7 +65,8 @@ func (c *comparison) heldAt(g *group) (at millis) {
 	return min(at, c.takenAt) // a client can choose the time of its commit, so it may be in the future
 }
 
-// addDifferences adds the coordinator's offsets to a step, and deletes the offsets that the coordinator does not have.
+// addDifferences adds the differences that c has found to st, an update of the watcher's copy of the group. It adds the
+// coordinator's offsets, and deletes the offsets that the coordinator does not have.
 //
 // REQUIRES: mu held.
 func (s *session) addDifferences(ctx context.Context, st *step, c *comparison) (goesBack bool) {
@@ -87,8 +88,8 @@ func (s *session) addDifferences(ctx context.Context, st *step, c *comparison) (
 	return goesBack
 }
 
-// resetToEntries applies those of the step's entries that replace an existing offset. It emits one Reset event for all of them,
-// instead of treating them as a client's commit.
+// resetToEntries applies the offsets in s.entries that replace an existing offset, and removes them from that list. It emits one
+// Reset event for all of them, instead of treating them as a client's commit.
 func (s *step) resetToEntries() {
 	var changes []history.Change
 	s.entries = slices.DeleteFunc(s.entries, func(e entry) bool {

@@ -23,9 +23,9 @@ const (
 // isFuture reports whether a date is more than maxSkew later than both kcoord's clock and at, the time of a change.
 func (s *session) isFuture(date, at millis) bool { return date > max(s.now, at).add(maxSkew) }
 
-// notInFuture limits the time of a change to the latest date that can be the present. That may be later than the clock shows,
-// because the clock may just have jumped back. A change must not be dated too early, or a restore to a time before the change
-// would include it.
+// notInFuture caps the time of a change at an upper bound for the true current time. That bound may be later than the clock
+// shows, because the clock may just have jumped back. A change must not be dated too early, or a restore to a time before the
+// change would include it.
 func (s *session) notInFuture(at millis) millis {
 	if at <= s.now {
 		return at
@@ -73,7 +73,8 @@ func (s *session) leaveFuture(g *group, at millis) {
 	s.out.add(st.events)
 }
 
-// forgetAnswersAfterJump drops the times of the brokers' answers if the clock has gone back. They would look fresh for too long.
+// forgetAnswersAfterJump forgets when the brokers last answered, if the clock has gone back. Otherwise their answers would look
+// fresh for too long.
 func (s *session) forgetAnswersAfterJump() {
 	previous := s.tickedAt
 	s.tickedAt = now()

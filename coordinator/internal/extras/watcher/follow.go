@@ -64,7 +64,7 @@ type partition struct {
 	isStarved bool      // the latest response had no batch, although the log has more records
 	dueAt     time.Time // when the next request is due
 	err       error     // the error of the latest request
-	ticket    uint64    // the waiters up to this ticket need no further read of this partition
+	ticket    uint64    // waiters with a number up to this one need no further read of this partition; see waiter
 	currentAt time.Time // the watcher has read all records that the broker had acknowledged before this time
 }
 
@@ -86,7 +86,7 @@ type fetched struct {
 	partitions []*partition
 	parts      []*topiclog.Part
 	began      time.Time
-	ticket     uint64 // the latest waiter's ticket when the request began
+	ticket     uint64 // the number of the latest waiter when the request began; see waiter
 }
 
 // partitionOf returns the partition of __consumer_offsets that holds a group's records. If that topic gets more partitions, the
@@ -261,8 +261,8 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 	if part.IsTruncated {
 		return s.reread(ctx, p, part.End, true)
 	}
-	// While the watcher keeps up with the log, a gap in the offsets can hide only the last few seconds. Compaction keeps
-	// tombstones and markers for much longer, so none of them can be missing.
+	// While the watcher keeps up with the log, any missing records were written in the last few seconds. They cannot be
+	// tombstones or transaction markers, because compaction keeps those for much longer.
 	isKeepingUp := p.gap == nil && p.Offset >= part.Start && time.Since(p.currentAt) < recent
 	apply := s.scanner.Fetches(func(b *recordbatch.Scanned) error {
 		if b.Next-p.Offset != int64(len(b.Records)) && !isKeepingUp {
@@ -286,7 +286,7 @@ func (s *session) consume(ctx context.Context, p *partition, part *topiclog.Part
 				p.Offset, p.gap, err = part.Start, cmp.Or(p.gap, new(gap)), nil
 			}
 		}
-		if part.IsExhausted { // treat the position as the end, but do not skip ahead, in case the hidden records appear later
+		if part.IsExhausted { // the leader sends no more batches: treat this as the end, but do not skip ahead, in case it sends them later
 			p.end = p.Offset
 		}
 		if err == nil && p.gap != nil && p.Offset >= p.end {

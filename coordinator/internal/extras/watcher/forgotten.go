@@ -17,8 +17,8 @@ const maxFailures = 3
 // LogHasOffsets looks in two places. The watcher's copy of the group has the offsets until the watcher compares it with the
 // coordinator. After that, the history has an event which says that the group has vanished.
 //
-// LogHasOffsets first waits until the watcher has read the group's partition as far as it reached at the time since. It fails if
-// the context ends first.
+// The argument since is a point in time. LogHasOffsets first waits until the watcher has read all records that the group's
+// partition had by then. It fails if the context ends first.
 func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time) (bool, error) {
 	if w == nil {
 		return false, nil
@@ -73,8 +73,8 @@ func (w *Watcher) mayReadLog() (may bool) {
 	return may
 }
 
-// copyHasOffsets reports whether the watcher's copy of a group has offsets. Offsets do not count if kcoord's mirror has written
-// them, or if they come from polls.
+// copyHasOffsets reports whether the watcher's copy of a group has offsets. It ignores offsets that kcoord itself has copied to
+// the broker, and offsets that come from polls.
 func (w *Watcher) copyHasOffsets(id string) (has bool) {
 	w.guard(func() {
 		w.readLocked(func() {

@@ -12,10 +12,10 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// gap is the state of a partition whose log has lost records that the watcher never read. It lasts from the hole in the offsets
-// until the watcher has reached the end of the log.
+// gap is the state of a partition whose log has lost records that the watcher never read. It lasts from when the watcher notices
+// the missing records until it has reached the end of the log.
 type gap struct {
-	until    millis // the time of the record after the latest hole
+	until    millis // the time of the first record after the latest range of missing records
 	isPassed bool   // the watcher has read past the compacted part of the log, so it misses no further records
 }
 
@@ -56,11 +56,11 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 		p.isSuspect = true
 		if isTruncated {
 			p.gap.until = s.now
-			if p.at < end.nextAt { // the records were lost before the new leader wrote its first one
+			if p.at < end.nextAt { // the loss must have happened before the new leader wrote its first record, at end.nextAt
 				p.gap.until = min(end.nextAt-1, s.now)
 			}
 			s.warnOfTruncation(p, cut)
-			p.furthest = end.Position // not cut itself, which may lie inside a batch of the new leader's log
+			p.furthest = end.Position // do not use the argument cut, because that offset may lie inside a batch of the new leader's log
 			if p.Offset >= end.Offset {
 				p.Position = p.furthest
 			}
@@ -81,8 +81,9 @@ func (s *session) reread(ctx context.Context, p *partition, cut int64, isTruncat
 	return s.fatal
 }
 
-// warnOfTruncation logs that a partition was truncated. It reports lost records only if the log ends before the position already
-// read, because a missing leader epoch can also result from compaction.
+// warnOfTruncation logs that a partition seems truncated. The watcher also sees a truncation if compaction has merely removed a
+// leader epoch from the log. So the message reports lost records only if the offset cut is below the position that the watcher
+// has already read.
 func (s *session) warnOfTruncation(p *partition, cut int64) {
 	line := s.o.Log.Warn().Int32("partition", p.number)
 	if lost := p.furthest.Offset - cut; lost > 0 {
@@ -98,9 +99,9 @@ type survivorsEnd struct {
 	nextAt millis // the time of the next record, or 0
 }
 
-// readSurvivors rebuilds groups from the records that a partition's log still has. It reads from the start of the log up to the
-// offset until. Each group gets only the records before the offset that limit returns for it, so that the result can be compared
-// with the watcher's own copy of the group.
+// readSurvivors rebuilds groups from the records that a partition's log still has. It reads from the start of the log, and stops
+// at the offset given as until. A group gets only the records below the offset limit(id), so that the result can be compared with
+// the watcher's own copy of the group.
 func (s *session) readSurvivors(ctx context.Context, number int32, until int64, limit func(id string) int64) (map[string]*group, survivorsEnd, error) {
 	groups, p := map[string]*group{}, newPartition(int(number), position{Position: topiclog.Position{Epoch: -1}})
 	d := decoder{finish: func(*step) {}, begin: func(id []byte, r *recordbatch.Record) step {
@@ -133,9 +134,9 @@ func (s *session) readSurvivors(ctx context.Context, number int32, until int64, 
 	return groups, survivorsEnd{p.Position, nextAt}, err
 }
 
-// compare sets isDoubted on each offset of a group whose record is gone from the log. The argument survivor is the group as
-// rebuilt from the remaining records, and may be nil. After a truncation, compare first resets the group's offsets to those of
-// survivor.
+// compare checks which offsets of the group g still have their records in the log, and sets isDoubted on the others. The argument
+// survivor is the group as rebuilt from the remaining records, and may be nil. After a truncation, compare first resets the
+// group's offsets to those of survivor.
 func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 	if survivor == nil {
 		survivor = new(group)
@@ -155,13 +156,13 @@ func (s *session) compare(p *partition, g, survivor *group, isTruncated bool) {
 			g.lostSince = max(g.latest, p.at)
 		}
 		switch {
-		case o.at >= p.furthest.Offset: // the record was truncated away, so its old position must not outrank a transactional commit that the log still has
+		case o.at >= p.furthest.Offset: // the record was truncated away; forget its position, or a surviving transactional commit would look older and be ignored
 			o.at = -1
 		case kept != nil, 0 <= o.at && o.at < p.start: // the record is gone, but not because of a tombstone, so the offset may still exist
 			o.at = notInLog
 		}
 	}
-	if survivor.kind != noKind || p.start == 0 { // a log without member records proves nothing if retention may have removed them
+	if survivor.kind != noKind || p.start == 0 { // otherwise keep the known members, because retention may have removed their records
 		g.membership = survivor.membership
 	}
 	g.pending = survivor.pending
@@ -200,8 +201,9 @@ func (s *session) goBack(p *partition, g, survivor *group) {
 	}
 }
 
-// endGap writes the events for a hole in a partition's log. If an offset's record has vanished and no newer one has followed, the
-// offset was deleted, and its tombstone is gone too. If the log cannot prove that, a comparison with the coordinator decides.
+// endGap writes the events for the records that a partition's log has lost. If an offset's record has vanished and no newer one
+// has followed, endGap concludes that the offset was deleted and that its tombstone is gone too. If the log cannot prove the
+// deletion, a later comparison with the coordinator decides.
 //
 // REQUIRES: mu held.
 func (s *session) endGap(p *partition, hasReadAll bool) {

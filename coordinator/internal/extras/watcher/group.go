@@ -32,7 +32,8 @@ func (m millis) add(d time.Duration) millis { return m + millis(d.Milliseconds()
 const polled = -1
 
 // group is the watcher's copy of a group at the broker. The copy of a deleted group stays until the watcher has stored a log
-// position after the group's records. Otherwise the next start would repeat its events.
+// position after the group's records. Without the copy, a restarted watcher would apply these records again, and repeat their
+// events.
 type group struct {
 	id string
 	membership
@@ -43,18 +44,19 @@ type group struct {
 	through   topiclog.Position // the stored state includes all records before this position
 
 	latest, sampled millis // the times of the latest change and the latest sample
-	quietUntil      millis // records up to this time are the mirror's, or a comparison has already found their changes
-	givenBackAt     millis // when the watcher read the mirror's last record during a give-back; not stored
+	quietUntil      millis // records up to this time get no events: kcoord has written them itself, or a check against the coordinator has found their changes
+	givenBackAt     millis // when the watcher read kcoord's last write to the group, after kcoord gave it back to the broker; not stored
 	askedAt         millis // the start of the latest poll or comparison that fetched the group's offsets; not stored
 	refusedAt       millis // see wasRefused; not stored
-	// The history lacks the commits between these two times. lostSince is set when the record of an offset has vanished from the
-	// log, and lostUntil when such an offset gets its next record. endGap writes the event, and clears both.
+	// The history lacks the commits between lostSince and lostUntil. lostSince is set when the record of an offset has vanished
+	// from the log, and lostUntil when that offset gets its next record. endGap writes an event for this period, and clears both
+	// fields.
 	lostSince, lostUntil millis
 	revision             uint32 // grows when members change or offsets are deleted, so that a comparison notices it; not stored
-	streaks              uint8  // the number of the latest streak: see step.streak
+	streaks              uint8  // the number of the latest series of commits that seem to come from one consumer; see step.streak
 
 	wasOwn   bool // kcoord had the group when the watcher read its latest record
-	isCopy   bool // kcoord has deleted the group, and the broker has only the mirror's copy
+	isCopy   bool // kcoord has deleted the group, and the broker has only the offsets that kcoord had copied there
 	isDirty  bool // the group has changed since it was stored
 	isStored bool // the group has a record in the history's store
 	// lastJoinWasMirrors means that the latest member to join was not a client. It was the temporary member that kcoord uses when
@@ -82,7 +84,7 @@ type offset struct {
 	metadata               string
 	habit                  history.Habit
 	reader                 *member // the member that presumably commits it, or nil; see findReaders
-	streak                 uint8   // the number of the streak that its commit belongs to; see step.streak
+	streak                 uint8   // identifies the series of commits, presumably from one consumer, that has set this offset; see step.streak
 	isDoubted              bool    // its record has vanished from the log, and no later one has been read
 }
 
@@ -93,7 +95,8 @@ type pendingOffsets struct {
 	note     *note // may be nil; not stored
 }
 
-// entry is an offset together with its topic. Steps, open transactions and comparisons keep their offsets in this form.
+// entry is an offset together with its topic. Lists of offsets use this form, for example those of a commit or of an open
+// transaction.
 type entry struct {
 	topic   string
 	topicID [16]byte
@@ -148,7 +151,7 @@ func (g *group) add(topic string, partition int32, room int) (*topicOffsets, *of
 		g.topics = slices.Insert(g.topics, i, topicOffsets{name: topic})
 	}
 	t := &g.topics[i]
-	if n := len(t.offsets); n == cap(t.offsets) { // append would double the memory of many small groups
+	if n := len(t.offsets); n == cap(t.offsets) { // grow in small increments, because doubling the capacity would waste memory if there are many small groups
 		t.offsets = append(make([]offset, 0, n+1+max(room, n/4)), t.offsets...)
 	}
 	j, _ := t.search(partition)

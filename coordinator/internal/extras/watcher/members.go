@@ -133,14 +133,15 @@ func (g *group) findReaders(topics *kgroup.Catalog) {
 	}
 }
 
-// turnover collects the changes of a group's members in one step.
+// turnover collects how a group's members change while the watcher applies one update to the group (see step).
 type turnover struct {
-	isChanged    bool       // the step has touched the membership; the field before is valid only then
-	before       membership // the state before the step, without members
+	isChanged    bool       // begin was called, so the membership may have changed; t.before is valid only then
+	before       membership // the membership before the first change, without its list of members
 	joined, left []*member
 }
 
-// begin saves the group's membership as it was before this step. Call it before each change of the membership.
+// begin saves the group's membership in t.before, unless an earlier call has done so. Call it before each change of the
+// membership.
 func (t *turnover) begin(g *group) {
 	g.isStale = true
 	if !t.isChanged {
@@ -196,8 +197,8 @@ func (t *turnover) remove(g *group, id string) {
 	}
 }
 
-// isRebalance reports whether the changes in this step have begun a new generation. If the watcher polls a classic group instead
-// of reading its records, the generation is unknown. In that case, any member that joins or leaves counts as a rebalance.
+// isRebalance reports whether the membership changes in t have begun a new generation. If the watcher polls a classic group
+// instead of reading its records, the generation is unknown. In that case, any member that joins or leaves counts as a rebalance.
 func (t *turnover) isRebalance(g *group) bool {
 	switch {
 	case !t.isChanged || g.kind == noKind:

@@ -35,7 +35,7 @@ type poller struct {
 	polledAt  time.Time     // the start of the latest poll that has listed all groups
 	pollTook  time.Duration // how long the latest poll of all groups took
 	pollPause time.Duration // the pause between two polls of all groups; see nextPause
-	answered  uint64        // the waiters up to this ticket have had their poll
+	answered  uint64        // waiters with a number up to this one have had their poll; see waiter
 }
 
 // pollIfDue polls all groups if that is due. Otherwise it polls only the groups that callers are waiting for.
@@ -53,7 +53,7 @@ func (s *session) pollIfDue(ctx context.Context) error {
 	if isDue {
 		listed = s.list(ctx)
 	}
-	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // the first group may have created the log; prefer it, because it gives exact events
+	if !isLasting(s.reason) || errors.Is(s.reason, errNoRecords) { // a first group may have created __consumer_offsets by now; try that log again, because it gives exact events and polls do not
 		if err := s.refresh(ctx); err != nil || s.progress.source == sourceLog {
 			wait.Signal(s.wake)
 			return err
@@ -78,7 +78,8 @@ type listing struct {
 	err     error
 }
 
-// list lists the broker's groups. It leaves out the copies of kcoord's groups, which the mirror has put there.
+// list lists the broker's groups. It leaves out kcoord's own groups, which the broker lists too because kcoord copies their
+// offsets there.
 func (s *session) list(ctx context.Context) listing {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -94,7 +95,8 @@ func (s *session) list(ctx context.Context) listing {
 	return l
 }
 
-// pollWaiters polls the groups that callers are waiting for. It skips the waiters whose ticket is above the given one.
+// pollWaiters polls the groups that callers are waiting for. Waiters are numbered in the order of their arrival, and pollWaiters
+// skips those with a number above ticket.
 func (s *session) pollWaiters(ctx context.Context, ticket uint64) error {
 	waiters, _ := s.waiting()
 	waiters = slices.DeleteFunc(waiters, func(one *waiter) bool { return one.ticket > ticket || s.polledAt.IsZero() })
@@ -313,7 +315,7 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 			st.entries = append(st.entries, e)
 		}
 	}
-	if !isFirstSight { // for the first poll, the next periodic round adds the topic ids, at a limited rate
+	if !isFirstSight { // for the first poll, the periodic pass that stores the changed groups adds the topic ids, at a limited rate
 		s.identifyTopics(ctx, &st, asked)
 	}
 	var gone []entry
@@ -339,9 +341,9 @@ func (s *session) applyPoll(ctx context.Context, answer *cluster.Group, exists b
 	}
 }
 
-// wasPolled reports whether a poll has already recorded the event d, which the watcher has now found in the broker's log. The
-// polled event must move back each offset that d moves back. This check avoids duplicates: when the watcher switches from polling
-// back to the log, it also reads the records of the period that it has polled.
+// wasPolled reports whether a poll has already recorded the event d, which the watcher has now found in the broker's log. When
+// the watcher switches from polling back to the log, it also reads the records of the period that it has polled, so this check
+// avoids duplicates. If d rewinds offsets, a polled event matches only if it rewinds all of them too.
 func (s *session) wasPolled(ctx context.Context, d *draft) bool {
 	const slack = 100 * time.Millisecond // a commit gets its timestamp shortly before a poll can see it
 	if d.Source != sourceLog || d.At.After(s.progress.polledUntil.time()) {
@@ -397,6 +399,6 @@ func (s *step) setDescription(answer *cluster.Group, exists bool) {
 		m.setReads(from.Reads)
 		members = append(members, m)
 	}
-	g.generation = unknownGeneration // always unknown: polls do not describe empty groups, so the epoch would appear and disappear
+	g.generation = unknownGeneration // polls do not describe empty groups, so a stored generation would come and go with the members
 	s.setMembers(g, members)
 }

@@ -17,15 +17,16 @@ import (
 // decoder applies the broker's records to groups. It divides the records into steps. A step contains the records that one request
 // has written, as far as the log lets the decoder tell.
 type decoder struct {
-	// begin returns the step that applies a record to its group, or the zero step to skip the record.
+	// begin returns a new step, which collects one request's changes to the record's group. It returns the zero step to skip the
+	// record.
 	begin func(id []byte, r *recordbatch.Record) step
-	// prepare is called before a step applies its entries. It may be nil.
+	// prepare is called before the offsets of one request (a step) are applied to their group. The field may be nil.
 	prepare func(*step)
-	// finish is called after a step has changed its group.
+	// finish is called after the records of one request (a step) have been applied to their group.
 	finish func(*step)
 
 	step    step
-	id      []byte // the id of the current step's group
+	id      []byte // the id of the group whose records are being collected in d.step
 	entries []entry
 	names   map[string]string // interned topic names, which all groups share
 	topic   string            // the topic name that was interned last
@@ -52,7 +53,7 @@ func (d *decoder) batch(p *partition, b *recordbatch.Scanned) {
 	d.end()
 }
 
-// end ends the current step.
+// end applies the records that d.step has collected to their group, and resets d.step.
 func (d *decoder) end() {
 	if d.step.g != nil {
 		d.step.entries = d.entries
@@ -80,7 +81,7 @@ func (d *decoder) record(p *partition, txn storage.Txn, r *recordbatch.Record) e
 	}
 	switch {
 	case d.step.g == nil:
-		if r.Value == nil { // begin a new step for the next record, which may create the group
+		if r.Value == nil { // make the next record call begin again, because that record may create the group
 			d.id = nil
 		}
 		return nil
@@ -170,7 +171,7 @@ func (d *decoder) marker(p *partition, txn storage.Txn, r *recordbatch.Record) {
 		}
 		d.entries = append(d.entries, slices.DeleteFunc(offsets.entries, func(e entry) bool {
 			_, o := g.find(e.topic, e.partition)
-			return o != nil && o.at > e.at // as in Kafka, the later record counts
+			return o != nil && o.at > e.at // as in Kafka, the offset whose record is later in the log wins
 		})...)
 		d.step = d.begin([]byte(g.id), r)
 		d.step.producer, d.step.isOfTxn, d.step.note = txn.Producer, true, offsets.note

@@ -35,8 +35,8 @@ type session struct {
 	*Watcher
 	groups   []map[string]*group // by shard
 	progress progress            // the progress in the form in which it is stored
-	// isDecided means that this session has chosen between reading the log and polling. Until then, progress has the choice of
-	// the previous session.
+	// isDecided means that this session has chosen between reading the log and polling. Until then, progress.source holds the
+	// choice of the previous session.
 	isDecided bool
 	reason    error // why the watcher polls instead of reading the log
 	failure   error // the error of the latest attempt to choose between log and polls, or of the latest poll
@@ -68,7 +68,7 @@ func (w *Watcher) runSession(ctx context.Context) error {
 	if err := s.load(ctx); err != nil {
 		return err
 	}
-	if s.progress.source == history.Coordinated { // no source was chosen yet: let the history load its hints now, before the first read of the log adds many events
+	if s.progress.source == history.Coordinated { // no source was chosen yet: let the history scan its stored events now, before the first read of the log adds many more
 		if _, err := w.o.History.Unusual(ctx, false); err != nil {
 			return err
 		}
@@ -146,8 +146,8 @@ func (s *session) work(ctx context.Context, fetches *sync.WaitGroup) error {
 
 func (s *session) find(id string) *group { return s.groups[s.shardOf(id)][id] }
 
-// beginRecord prepares the step that applies a record of a partition of __consumer_offsets. It returns the zero step if the
-// record must be skipped. The decoder calls it through decoder.begin.
+// beginRecord prepares an update (step) of the group that a record of __consumer_offsets belongs to. It returns the zero step if
+// the record must be skipped. The decoder calls it through decoder.begin.
 //
 // REQUIRES: mu held.
 func (s *session) beginRecord(p *partition, id []byte, r *recordbatch.Record) step {
@@ -212,8 +212,8 @@ func (s *session) begin(id string, g *group, partition int32, at millis) step {
 	}
 }
 
-// lastEnd returns the latest event with which a group has left kcoord: it was deleted, has expired, or was given back to the
-// broker. The result is zero if there is no such event.
+// lastEnd returns the event that records when a group last left kcoord. A group leaves when it is deleted, expires, or is given
+// back to the broker. The result is zero if there is no such event.
 func (s *session) lastEnd(g *group) history.Event {
 	end, err := s.o.History.LastEnd(s.shardOf(g.id), g.id)
 	s.fatal = cmp.Or(s.fatal, err)
@@ -224,7 +224,7 @@ func (s *session) lastEnd(g *group) history.Event {
 }
 
 // setEnd records the time up to which a group's records in the broker's log are only copies that kcoord has written. The argument
-// end is the latest event with which the group has left kcoord, or zero.
+// end is the event that records when the group last left kcoord, or zero.
 func (g *group) setEnd(end history.Event) {
 	if end.Kind == 0 {
 		return
@@ -237,8 +237,9 @@ func (g *group) setEnd(end history.Event) {
 	}
 }
 
-// continues reports whether the events of a step start from the offsets that the group had when it left kcoord. If they start
-// from other offsets, the events only show how kcoord has copied its offsets to the broker.
+// continues reports whether the events in s start from the offsets that the group had when it left kcoord. The argument end is
+// the event that has these offsets. If the events in s start from other offsets, they only show how kcoord has copied its offsets
+// to the broker.
 func (s *step) continues(end history.Event) bool {
 	slices.SortFunc(end.Changes, compareChanges)
 	differs := func(c history.Change) bool {
@@ -248,8 +249,8 @@ func (s *step) continues(end history.Event) bool {
 	return !slices.ContainsFunc(s.events, func(d draft) bool { return slices.ContainsFunc(d.Changes, differs) })
 }
 
-// finish queues the events of an applied step for the next flush. It drops them if they may only show kcoord's own copying of
-// offsets to the broker. The decoder calls it as decoder.finish.
+// finish takes an update that was applied to a group, and queues its events to be stored. It drops them if they may only show
+// kcoord's own copying of offsets to the broker. The decoder calls it as decoder.finish.
 func (s *session) finish(st *step) {
 	g := st.g
 	if st.isChanged {
@@ -261,7 +262,7 @@ func (s *session) finish(st *step) {
 	if st.hasReplaced && g.partition != polled && s.partitions[g.partition].gap != nil {
 		s.partitions[g.partition].gap.isPassed = true
 	}
-	if len(st.events) > 0 && st.previous > 0 { // kcoord may have had the group since its previous change
+	if len(st.events) > 0 && st.previous > 0 { // kcoord may have owned the group at some time since the watcher last saw it change
 		end := s.lastEnd(g)
 		isKnownGiveBack := g.givenBackAt > 0 && end.Kind == history.GivenBack
 		if !end.At.Before(st.previous.time()) && !isKnownGiveBack {
@@ -275,14 +276,15 @@ func (s *session) finish(st *step) {
 	}
 	isInHistory := g.partition != polled && st.at <= max(g.quietUntil, s.progress.readUntil, s.progress.polledUntil)
 	if g.wasOwn || g.isCopy || isInHistory {
-		g.sampled = g.latest // the change needs no sample
+		g.sampled = g.latest // mark the group's offsets as sampled, so that the history gets no sample of them
 	}
 	s.out.budget += len(st.entries)
 	if len(st.joined) > 0 {
 		g.lastJoinWasMirrors = st.joined[len(st.joined)-1].id == cluster.MirrorMember
 	}
-	// Old commits in the broker's log may be copies that kcoord's mirror has written. If kcoord has lost its history, only one
-	// sign of such copies remains: the mirror's temporary member was the last to join the group.
+	// Old commits in the broker's log may be copies of kcoord's offsets, which kcoord itself has written. If kcoord has lost its
+	// history, only one sign of such copies remains: the last member to join the group was the temporary one that kcoord uses for
+	// copying.
 	mayBeMirrors := g.lastJoinWasMirrors && !s.hasCaughtUp
 	if !g.isCopy && !st.isQuiet && !mayBeMirrors {
 		s.out.add(st.events)

@@ -87,8 +87,8 @@ func (s *session) open(ctx context.Context) (topiclog.Topic, error) {
 			byLeader[leader] = append(byLeader[leader], &topiclog.Part{Partition: p})
 		}
 	}
-	// Ask all brokers if an earlier read has reached a kcoord sidecar instead of a broker, because only some brokers may have a
-	// sidecar. Otherwise the choice between reading the log and polling would depend on which broker is asked first.
+	// If an earlier read has reached a kcoord sidecar instead of a broker, ask all brokers. Some brokers may have a sidecar and
+	// others not. So if only one were asked, the choice between reading the log and polling would depend on which one.
 	asksAll, hasRecords := s.hasMetKcoord(), false
 	for _, parts := range byLeader {
 		topic.Tail(ctx, s.o.Brokers, parts)

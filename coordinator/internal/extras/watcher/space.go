@@ -9,8 +9,8 @@ import (
 var errDiskFull = errors.New("kcoord's disk is almost full, so it does not watch the broker's groups: free some space there")
 
 // lacksSpace reports whether the watcher must pause because disk space is short. The broker's clients determine how much the
-// watcher writes, so it pauses well before kcoord has to stop accepting commits. It also leaves room for the folds and
-// compactions that its recent writes will cause.
+// watcher writes, so it pauses well before kcoord has to stop accepting commits. It also leaves room for further copies of its
+// recent writes, which storage makes when it fills the key table and when it compacts.
 func (s *session) lacksSpace() bool {
 	const copies = 3
 	return s.o.Space.WouldBeShort(copies * s.written.now())

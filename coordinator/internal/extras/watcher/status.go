@@ -24,7 +24,7 @@ type Status struct {
 	Unreadable int64 // records that were skipped
 }
 
-// Status does not wait for the brokers.
+// Status returns the state of the watcher. It does not wait for the brokers.
 func (w *Watcher) Status() Status {
 	if w == nil {
 		return Status{}

@@ -19,11 +19,11 @@ type step struct {
 	previous millis
 	topics   *kgroup.Catalog
 	authors  *authors // may be nil
-	// isRecent means that the change has only just happened. So the ids that the brokers report for its topics now also apply to
-	// its offsets.
+	// isRecent means that the group has only just changed at the broker. So the topic ids that the brokers report now also apply
+	// to the changed offsets.
 	isRecent bool
-	// isQuiet means that the step updates the watcher's copy of the group, but emits no events, for example because the history
-	// already has them.
+	// isQuiet means that the watcher updates its copy of the group, but emits no events, for example because the history already
+	// has them.
 	isQuiet bool
 	// mayLackPast means that earlier records of the group may be missing. So an offset that the watcher sees for the first time
 	// may have existed before.
@@ -42,7 +42,7 @@ type step struct {
 
 	// These are the results of apply.
 	events      []draft
-	hasReplaced bool // the step has replaced an offset that the watcher already knew
+	hasReplaced bool // a committed offset has replaced one that the watcher already knew
 }
 
 // draft is a history event that is not stored yet. When the drafts are flushed, session.explain adds the event's author, and the
@@ -55,8 +55,8 @@ type draft struct {
 	idleSince millis
 }
 
-// emit adds an event to the step, and returns its draft for the caller to complete. If isQuiet is set, the event is discarded,
-// but emit still returns a draft, so that callers need no nil check.
+// emit appends an event to s.events, and returns a pointer through which the caller can complete it. If isQuiet is set, emit
+// discards the event and returns a dummy, so that callers need no nil check.
 func (s *step) emit(e history.Event) *draft {
 	if s.isQuiet {
 		return new(draft)
@@ -75,14 +75,15 @@ func (s *step) remove(topic string, partition int32) {
 		s.g.lostUntil = s.at
 	}
 	if c, had := s.g.remove(topic, partition); had {
-		if s.at < s.g.identifiedAt { // the known topic id may belong to a topic that was recreated after this deletion
+		if s.at < s.g.identifiedAt { // the id was looked up after this deletion, so it may belong to a recreated topic
 			c.Before.TopicID = [16]byte{}
 		}
 		s.deleted = append(s.deleted, c)
 	}
 }
 
-// apply commits the entries, or adds them to their transaction. It also creates the drafts of the step's history events.
+// apply commits the offsets in s.entries to the group, or adds them to their open transaction. It also adds the resulting history
+// events to s.events.
 func (s *step) apply() {
 	g := s.g
 	g.latest, g.isDirty = s.at, true
@@ -117,7 +118,7 @@ func (s *step) addPending() {
 	}
 	p := &g.pending[i]
 	p.entries, p.note = append(p.entries, s.entries...), s.note
-	slices.Reverse(p.entries) // the latest record of a partition counts
+	slices.Reverse(p.entries) // newest first, so that CompactFunc keeps the latest entry of each partition
 	slices.SortStableFunc(p.entries, compareEntries)
 	p.entries = slices.CompactFunc(p.entries, func(a, b entry) bool { return compareEntries(a, b) == 0 })
 }
@@ -216,9 +217,9 @@ func (s *step) commitOutside(entries []entry) {
 // maxPause is the longest time between two commits of a running consumer. It is Flink's default timeout for a checkpoint.
 const maxPause = 10 * time.Minute
 
-// streak returns the number of a commit's streak, which is a series of commits that look like the work of one running consumer.
-// history.Habit tells senders apart by their connection. The log does not show connections, so this number takes their place. A
-// rewind, a jump, a long pause or the erasure of metadata begins a new streak.
+// streak returns the number of a commit's streak, which is a series of commits that look like the work of one running consumer. A
+// rewind, a jump, a long pause or the erasure of metadata begins a new streak. history.Habit needs a connection id to tell the
+// senders of commits apart. The log does not show connections, so the streak's number serves as that id.
 func (s *step) streak(entries []entry) (streak uint8) {
 	for i := range entries {
 		_, o := s.g.find(entries[i].topic, entries[i].partition)
@@ -240,7 +241,7 @@ func (o *offset) editTo(next *offset) history.Edit {
 	return history.EditOf(o.leaderEpoch, next.leaderEpoch, o.metadata, next.metadata)
 }
 
-// replaceID sets the id of a topic, and returns the id that the topic had before the step.
+// replaceID sets the id of a topic. It returns the id that the topic had before s began to change the group.
 func (s *step) replaceID(t *topicOffsets, id [16]byte) [16]byte {
 	former, isReplaced := s.formerIDs[t.name]
 	if !isReplaced {
@@ -261,7 +262,7 @@ func (s *step) replaceID(t *topicOffsets, id [16]byte) [16]byte {
 func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor, streak uint8) {
 	c.At, c.IsPending = s.at.time(), s.isOfTxn
 	isPlan := s.note != nil && s.note.IsPlan
-	isExact := s.g.partition != polled // a polled change may combine the commits of several senders
+	isExact := s.g.partition != polled // the difference between two polls may combine the commits of several senders
 	var causes history.Cause
 	for i := range entries { // the loop swaps the offsets, so afterwards each entry holds the offset from before the commit
 		e := &entries[i]
@@ -276,8 +277,8 @@ func (s *step) follow(entries []entry, c history.Commit, presumed history.Actor,
 		case isPlan:
 			next.habit = history.Habit{}
 		case s.isQuiet, isNew && s.mayLackPast:
-			*o = next // adopt the offset without an event, and learn no habit from it
-		case o.isDoubted: // records were lost, so this step may stand for many commits
+			*o = next // adopt the offset without an event, and without updating the partition's usual commit pattern (habit)
+		case o.isDoubted: // records were lost, so this change of the offset may be the sum of many commits
 			s.g.lostUntil, isExact = s.at, false
 			causes |= cause & (history.GoesBack | history.LooksLikeTool)
 		default:

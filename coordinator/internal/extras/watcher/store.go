@@ -30,8 +30,8 @@ type progress struct {
 	source    history.Source
 	topicID   [16]byte   // the topic id of __consumer_offsets
 	positions []position // by partition; the stored groups include all records before these positions
-	// An earlier read of the log has already written the events up to the time readUntil. polledUntil is the time of the latest
-	// event from a poll.
+	// readUntil is the time up to which an earlier read of the log has already written the events. polledUntil is the time of the
+	// latest event from a poll.
 	readUntil, polledUntil millis
 }
 
@@ -71,21 +71,22 @@ func (o *outbox) batch(shard int) *historystore.Batch {
 	return o.batches[shard]
 }
 
-// sampleBacklog samples a group before the watcher applies an old record with the time at. The periodic rounds sample only the
-// latest state, so the history would otherwise lack the period in which the watcher was behind.
+// sampleBacklog may add a sample of a group's offsets to the history, before the watcher applies an old record with the timestamp
+// at. The periodic sampling sees only a group's latest state. So without sampleBacklog, the history would lack the period in
+// which the watcher was behind.
 func (s *session) sampleBacklog(g *group, at millis) {
 	if age := s.now.since(at); age > recent && s.out.budget > 0 && at.since(g.sampled) >= s.o.History.MinSpacing(age) && at > g.latest+1 {
 		s.out.budget -= sampleCost * s.sample(g)
 	}
 }
 
-// sample adds a sample of a group, and returns the number of its offsets. It does nothing if the group's current state is already
-// sampled, or if the log may have lost some of its commits.
+// sample adds a snapshot (sample) of a group's offsets to the history, and returns the number of these offsets. It does nothing
+// if the group's current state is already sampled, or if the log may have lost some of the group's commits.
 func (s *session) sample(g *group) int {
 	if g.sampled >= g.latest || g.lostSince > 0 {
 		return 0
 	}
-	g.latest++ // date the sample after its cause, because a sample sorts before an event with the same time
+	g.latest++ // a sample sorts before an event with the same time, so date it 1 ms after the change that it shows
 	g.sampled = g.latest
 	if c := s.o.History.Settings(); !c.Enabled || len(g.topics) == 0 || len(g.id) > history.MaxID || g.latest.time().Before(s.o.History.Expiry()) {
 		return 0
@@ -108,7 +109,7 @@ func (s *session) flush(ctx context.Context) error {
 	for g := range o.groups {
 		s.addState(g)
 	}
-	if o.hasProgress { // store the progress before the events, so that a later read of the log cannot repeat a polled event
+	if o.hasProgress { // polledUntil must be durable before the polled events are, or a later read of the log could repeat them
 		if err := s.storeProgress(ctx); err != nil {
 			return err
 		}
@@ -128,7 +129,7 @@ func (s *session) addEvents(ctx context.Context) {
 	if len(o.drafts) == 0 {
 		return
 	}
-	var journal history.Journal // a new journal for each flush, because the events may have old times; so repeated events merge only within one flush
+	var journal history.Journal // not reused, because the events may have old times; as a result, repetitions of an event merge only within one flush
 	o.sequence = max(o.sequence, time.Now().UnixNano())
 	journal.Begin(o.sequence)
 	o.sequence += int64(len(o.drafts))
@@ -200,7 +201,7 @@ func (s *session) load(ctx context.Context) error {
 			case isGroup:
 				g := &group{id: string(id), isStored: true}
 				c.group(g)
-				if g.latest > now() { // earlier releases store no sequence number, so new events need a later time to sort after the old ones
+				if g.latest > now() { // give new events a later time than the stored ones; earlier releases store no sequence number that could order them
 					g.latest++
 				}
 				g.isStale, s.groups[i][g.id] = true, g
@@ -283,14 +284,14 @@ func (g *group) weight() int {
 	return 1 + size/smallGroup
 }
 
-// round is a periodic pass that stores each changed group together with a sample, a few groups in each tick. Ordinary commits
-// produce no events, so no flush stores them earlier. When a round ends, it stores the positions that the partitions had when it
-// began.
+// round is a periodic pass that stores the changed groups, a few in each tick. It also adds a sample of each group's offsets to
+// the history. A group with a new event is stored at once, but ordinary commits produce no events, so they wait for a round. When
+// a round ends, it stores the log positions that the partitions had when it began.
 type round struct {
 	isRunning bool
-	groups    []*group   // the groups that the round has yet to store
-	positions []position // by partition: the positions when the round began
-	dueAt     time.Time  // when the next round is due
+	groups    []*group   // the changed groups that this pass has yet to store
+	positions []position // by partition: the log positions when this pass began
+	dueAt     time.Time  // when the next pass over the changed groups is due
 }
 
 // stepRound does one tick's share of the periodic pass that stores the changed groups.

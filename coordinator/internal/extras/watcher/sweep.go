@@ -11,8 +11,8 @@ import (
 
 const (
 	// A sweep compares the watcher's copy of each group with the group's coordinator. It begins at most once in sweepInterval.
-	// The sweeper does this work in small rounds, which are unrelated to the type round. Each round compares up to urgentPerRound
-	// urgent groups, and up to groupsPerRound others.
+	// The sweeper does this work in small batches, which these names call rounds. Each batch has up to urgentPerRound urgent
+	// groups, and up to groupsPerRound others.
 	roundPause     = 2 * time.Second
 	groupsPerRound = 200
 	urgentPerRound = 2000
@@ -33,7 +33,7 @@ type sweeper struct {
 }
 
 func (w *sweeper) run(ctx context.Context) {
-	const phase = tick / 5 // so that the rounds fall between the session's ticks
+	const phase = tick / 5 // an initial delay, so that the sweeper wakes up between the session's ticks
 	for pause := roundPause + phase; wait.Sleep(ctx, pause) == nil; pause = roundPause {
 		w.s.findStall(ctx)
 		if len(w.urgent) == 0 && w.isListDue() {
@@ -98,8 +98,8 @@ func (w *sweeper) plan(ctx context.Context) {
 	}
 }
 
-// list returns the ids of the broker's groups that can have offsets. total counts all groups that the brokers list, including the
-// mirror's copies of kcoord's groups.
+// list returns the ids of the broker's groups that can have offsets. total counts all groups that the brokers list, including
+// kcoord's own groups whose offsets it has copied there.
 func (w *sweeper) list(ctx context.Context) (ids map[string]bool, total int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

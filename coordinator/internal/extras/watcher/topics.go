@@ -100,8 +100,9 @@ func (s *session) findTopicID(ctx context.Context, name string, at time.Time) (i
 	return fact.id
 }
 
-// identifyTopics adds the topic ids to the entries of a recent step. The argument at is when the watcher received the step. It
-// asks the brokers only if the group has no id for the topic, or if its id differs from the catalog's.
+// identifyTopics adds the topic ids to the offsets in st.entries, if st.isRecent is set. The argument at is when the watcher
+// received these offsets. identifyTopics asks the brokers only if the group has no id for the topic, or if its id differs from
+// the catalog's.
 //
 // REQUIRES: mu held. See findTopicID.
 func (s *session) identifyTopics(ctx context.Context, st *step, at time.Time) {
@@ -177,7 +178,7 @@ func (s *session) learnTopicIDs(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now, s.hasCaughtUp = now(), true
-	ctx, cancel := context.WithTimeout(ctx, factTimeout) // after the timeout, the periodic rounds add the remaining ids
+	ctx, cancel := context.WithTimeout(ctx, factTimeout) // after the timeout, the periodic pass that stores the changed groups adds the remaining ids
 	defer cancel()
 	for _, shard := range s.groups {
 		for _, g := range shard {

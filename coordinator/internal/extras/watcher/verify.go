@@ -90,7 +90,8 @@ const (
 
 // compareGroups compares the watcher's copies of some groups with their coordinators, and corrects the copies. It returns the
 // comparisons that have failed. It runs outside the session's goroutine, so that a slow coordinator does not delay the reading of
-// __consumer_offsets. If the watcher is polling instead, the first call of afterSync already does all the work.
+// __consumer_offsets. If the watcher polls instead of reading that topic, compareGroups just waits for a poll of the groups,
+// which already updates the copies.
 func (w *Watcher) compareGroups(ctx context.Context, ids []string, sc scope) (failed []*comparison, err error) {
 	var all []*comparison
 	if err := w.afterSync(ctx, ids, func(s *session) { all = s.beginComparisons(ids) }); err != nil || len(all) == 0 {
@@ -124,8 +125,8 @@ func (w *Watcher) confirm(ctx context.Context, suspects []*comparison) error {
 	})
 }
 
-// afterSync is like Sync for several groups. At the end of the wait, it runs the function in the argument then: see waiter.then.
-// That function may still run after afterSync has returned an error.
+// afterSync is like Sync for several groups, but also runs a callback at the end of the wait (see waiter.then). The callback may
+// still run after afterSync has returned an error.
 func (w *Watcher) afterSync(ctx context.Context, ids []string, then func(*session)) error {
 	return w.await(ctx, &waiter{groups: ids, then: then})
 }

@@ -26,7 +26,7 @@ func (g *group) summary() lag.Scanned {
 		retained = g.rebalanced
 	}
 	rebalanced := g.rebalanced
-	if len(g.members) == 0 { // the mirror's commits during a give-back must not look like those of a consumer that has not joined the group
+	if len(g.members) == 0 { // kcoord commits to the broker when it gives a group back; that must not look like a consumer that commits without joining
 		rebalanced = max(rebalanced, g.givenBackAt, g.quietUntil)
 	}
 	members := len(g.members)

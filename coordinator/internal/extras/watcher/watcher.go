@@ -148,7 +148,8 @@ func (w *Watcher) Sync(ctx context.Context, group string) error {
 func (w *Watcher) SyncAll(ctx context.Context) error { return w.await(ctx, &waiter{isForAll: true}) }
 
 // Save makes the watcher's copy of a group durable, and returns the group's offsets. Without Save, ordinary commits are stored
-// only periodically. If the group were deleted and kcoord crashed, no poll could recover the unsaved commits.
+// only periodically, so a crash of kcoord can lose the latest ones. If the group has been deleted by then, no poll can recover
+// them.
 func (w *Watcher) Save(ctx context.Context, group string) ([]history.Change, error) {
 	var offsets []history.Change
 	err := w.afterSync(ctx, []string{group}, func(s *session) {
@@ -205,13 +206,13 @@ func (w *Watcher) await(ctx context.Context, wanted *waiter) error {
 	case <-w.done:
 	case <-ctx.Done():
 	}
-	if err := panics.Try(func() error { return w.Status().Problem }); err != nil { // catch panics, because a move that calls this has no recovery of its own
+	if err := panics.Try(func() error { return w.Status().Problem }); err != nil { // catch panics, because the code that moves groups between kcoord and the broker calls this, and does not recover from them
 		return err
 	}
 	return errors.New("kcoord has not read the broker's latest commits yet")
 }
 
-// waiting returns the waiters, and the latest ticket.
+// waiting returns the waiters, and the number (ticket) of the waiter that was added last.
 func (w *Watcher) waiting() (all []*waiter, ticket uint64) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
