@@ -42,10 +42,10 @@ func awaitOwner[Req, Rec, Resp, Eff any](n *Node, s shards.Shard[Req, Rec, Resp,
 
 // isOfProduce reports whether a request verifies a transactional Produce.
 //
-// This matters when kcoord does not have the transactional id, and its account may not describe that id at the brokers. For a
-// Produce, kcoord cannot ask on the client's connection instead. That connection goes to the partition's leader, which cannot say
-// whether the brokers have the id. So kcoord treats the broker as the owner: kcoord did not initialize this producer, so a broker
-// must have done it.
+// This matters when kcoord does not have the transactional id, and lacks the right to describe that id at the brokers. For a
+// Produce, kcoord cannot ask with the client's rights either: the client's connection goes to the partition's leader, which
+// cannot say whether the brokers have the id. But kcoord did not initialize this producer, so a broker must have done it. kcoord
+// therefore treats the broker as the id's owner.
 func isOfProduce(req any) bool {
 	switch req.(type) {
 	case txn.BeginWrite, txn.AddImplicit:
@@ -54,8 +54,8 @@ func isOfProduce(req any) bool {
 	return false
 }
 
-// preferIfHeld gives priority to a group or transactional id if its request is held back. After a restore, kcoord then compares
-// that group or id with the broker before the unused ones.
+// preferIfHeld gives priority to a group or transactional id if a request for it is held back. After a restore, kcoord compares
+// each group and id with the broker's state, and begins with those that have priority.
 func (n *Node) preferIfHeld(name entity.Name, why error) {
 	if errors.Is(why, ownership.ErrHeld) {
 		n.owners.Prefer(name)
@@ -79,8 +79,8 @@ func (n *Node) CheckOwners() error { return n.owners.Check() }
 // Has is a quick hint that kcoord owns a group or transactional id. It reads nothing from disk and does not allocate. If it
 // returns false, ask Owner.
 //
-// This check and the request itself cannot run under one lock, because a handler may ask the broker for rights and topics in
-// between.
+// The owner may change between this check and the client's request. The two cannot run under one lock, because the request's
+// handler may ask the broker for rights and topics in between.
 func (n *Node) Has(name entity.Name) bool {
 	switch {
 	case !n.owners.Covers(name):

@@ -46,7 +46,7 @@ type idPool struct {
 	waiting    []func(txn.ProducerID, error)
 	refilling  bool
 	renewed    bool      // true while new ids must be checked to be unused, because the cluster may have been rebuilt
-	passed     int       // number of ids that have passed that check since renew; the check ends at poolFull
+	passed     int       // number of ids found to be unused since renew; checking stops at poolFull
 	failed     time.Time // when the latest request for ids failed
 	logged     bool      // true once the current series of failures was logged
 	totalFresh int64     // ids received so far

@@ -18,8 +18,9 @@ import (
 // after each new connection to the cluster. It does not wait.
 func (n *Node) RenewProducerIDs() { n.producerIDs.renew() }
 
-// unusedIDs returns the producer ids in fresh that no transactional id uses. If one of them is already in use, the cluster must
-// have been rebuilt. In that case unusedIDs also retires all producer ids in the log.
+// unusedIDs returns the producer ids in fresh that no transactional id uses. A cluster never gives out a producer id twice. So if
+// a fresh id is already in use, the cluster must have been rebuilt. In that case unusedIDs also retires (permanently fences) all
+// producer ids in the log.
 func (n *Node) unusedIDs(fresh []txn.ProducerID) ([]txn.ProducerID, error) {
 	used := n.idsOf(fresh)
 	for producer, id := range used {

@@ -32,17 +32,18 @@ func (n *Node) handleRestore() error {
 	return r.ForgetRestore()
 }
 
-// RetireProducers retires all producer ids that are in the logs now. This is necessary if the logs do not match the
-// brokers' partitions, for example after a restore from a backup. reason is logged.
+// RetireProducers permanently fences all producer ids that are in kcoord's logs now. This is necessary if the logs do not match
+// the brokers' partitions, for example after a restore from a backup. The argument reason is logged.
 func (n *Node) RetireProducers(reason string) error { return n.comparison.RetireProducers(reason) }
 
 // InDoubt is an open transaction whose decision may have been lost in a restore.
 type InDoubt = compare.InDoubt
 
-// DoubtSearch is the result of asking the brokers for transactions in doubt after a restore.
+// DoubtSearch is the result of asking the brokers for open transactions whose decision a restore may have lost.
 type DoubtSearch = compare.Search
 
-// Doubts finds and ends the transactions in doubt. Package compare describes its methods.
+// Doubts finds and ends the transactions in doubt. These are open transactions whose decision a restore may have lost. Package
+// compare describes the methods.
 type Doubts interface {
 	InDoubt() []InDoubt
 	SearchDoubts(context.Context) (DoubtSearch, error)
@@ -50,7 +51,7 @@ type Doubts interface {
 	Decide(x InDoubt, commit bool) (isDecided bool, err error)
 }
 
-// Doubts returns the part of the node that knows the transactions in doubt.
+// Doubts returns the part of the node that handles open transactions whose decision a restore may have lost.
 func (n *Node) Doubts() Doubts { return n.comparison }
 
 // beginAfterRestore makes sure that the node does not mistake anything in a restored log for the current state. It runs before
@@ -77,8 +78,8 @@ func (n *Node) beginAfterRestore() error {
 	return n.RetireProducers("the data folder was restored or recovered")
 }
 
-// markRestored marks all groups or transactional ids of some shards as restored, and returns their number. Requests for each of
-// them then wait until it has been compared with the broker.
+// markRestored marks all groups or transactional ids of some shards as restored, and returns how many it has marked. Requests for
+// a marked group or id wait until kcoord has compared its state with the broker's.
 func (n *Node) markRestored(first storage.ShardID, count int) (names int, err error) {
 	for i := range storage.ShardID(count) {
 		marked, err := restored.Mark(n.o.Backend, first+i, n.o.RestoredUntil, n.o.RestoredIsLatest, n.Versions.NoteMoves)

@@ -20,8 +20,8 @@ import (
 // CONCURRENT_TRANSACTIONS and retry after 20 ms or more. For a short transaction, that is a long delay.
 const maxRetryTime = 100 * time.Millisecond
 
-// maxLookTime is how much longer a request may wait while kcoord checks for records that arrived after their transaction's
-// marker. Waiting is better than an error, because some client libraries hardly retry.
+// maxLookTime extends a request's deadline while kcoord checks for records that arrived after their transaction's marker. Waiting
+// is better than an error, because some client libraries hardly retry.
 const maxLookTime = 3 * time.Second
 
 // retryQueue holds requests that got CONCURRENT_TRANSACTIONS. A request is retried as soon as the previous transaction might have

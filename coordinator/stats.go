@@ -40,7 +40,7 @@ func (t *LoadTimes) add(took time.Duration) {
 
 // groupTally adds up the counters of all machines that a shard has had. The shard's lock guards it.
 type groupTally struct {
-	earlier group.Counters // the sum for all earlier machines
+	earlier group.Counters // the sum of the counters of the shard's earlier machines
 	machine *group.Machine // the shard's latest machine
 	loads   LoadTimes
 }
@@ -98,7 +98,7 @@ func (n *Node) Stats() Stats {
 	return s
 }
 
-// OpenedAt returns when Open was called. In a quorum, that is the start of the term.
+// OpenedAt returns when Open was called. In a quorum, that is when this node's term as the leader began.
 func (n *Node) OpenedAt() time.Time { return n.openedAt }
 
 // Opened returns how many group shards were opened at least once, and the number of all group shards. It visits the transaction

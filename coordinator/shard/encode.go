@@ -9,14 +9,14 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// encoder is the memory for the encoded records of a step.
+// encoder holds the buffers for one batch of encoded records.
 type encoder struct {
 	key, value []byte
 	ends       []span
 	recs       []storage.Record
 }
 
-// encoders are shared by all shards. So their memory depends on how many steps run at the same time, and not on the
+// encoders is a pool that all shards share. So its memory depends on how many shards write at the same time, and not on the total
 // number of shards.
 var encoders = sync.Pool{New: func() any { return new(encoder) }}
 
@@ -27,8 +27,9 @@ type span struct {
 	txn        storage.Txn
 }
 
-// encode returns the records of a step in Kafka's format. They are valid until the next call. It returns false if their
-// batch would exceed limit bytes. Private records at the end do not count, because Kafka does not write them.
+// encode returns recs in Kafka's format. The result is valid until the next call. encode returns false if the batch would exceed
+// limit bytes. kcoord's own (private) records at the end of the batch do not count toward the limit, because Kafka does not write
+// them.
 func encode[Rec any](e *encoder, codec machine.Codec[Rec], recs []Rec, now time.Time, limit int) ([]storage.Record, bool) {
 	e.key, e.value, e.ends, e.recs = e.key[:0], e.value[:0], e.ends[:0], e.recs[:0]
 	counted := 0

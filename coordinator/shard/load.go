@@ -18,8 +18,8 @@ type load struct {
 	err  error // valid when done is closed
 }
 
-// prepare opens the shard and loads the entity of a request, or all required entities for a request about the whole
-// shard.
+// prepare opens the shard and loads the entity of a request. If the request is about the whole shard, prepare loads all entities
+// that must be in memory.
 //
 // REQUIRES: mu held. It is released during reads.
 func (s *Shard[Req, Rec, Resp, Eff]) prepare(req Req) error {
@@ -98,9 +98,9 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureOpen() error {
 	return nil
 }
 
-// loadRequired loads the entities that must be in memory. Requests about the whole shard depend on them: a transaction
-// marker ends pending offsets in all groups. loadRequired skips unreadable entities, which are read again when they are
-// needed.
+// loadRequired loads the entities that must be in memory. Requests about the whole shard need all of them. For example, a
+// transaction marker applies to every group with pending offsets. loadRequired skips unreadable entities. They are read again
+// when they are needed.
 //
 // REQUIRES: mu held. It is released during reads.
 func (s *Shard[Req, Rec, Resp, Eff]) loadRequired() error {
@@ -112,8 +112,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) loadRequired() error {
 		if err := s.ensureLoaded(entity); errors.Is(err, ErrFailed) {
 			return err
 		}
-		// Check the list again, because it may have changed: another request may have loaded the entity, or the shard may have
-		// been opened again.
+		// Check s.required again, because it may have changed during the load: another request may have loaded the entity, or the
+		// shard may have been opened again.
 		if s.epoch == epoch && len(s.required) > 0 && s.required[0] == entity {
 			s.required = s.required[1:]
 		}
@@ -160,7 +160,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) ensureLoaded(entity string) error {
 // load reads an entity into the machine. If the shard fails meanwhile, load returns nil, and ensureLoaded tries again.
 func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	epoch, log, private := s.epoch, s.log, s.private
-	isStored := s.admitter == nil || s.admitter.Owns(entity) // before the load, Owns ignores moves, and only tells whether Kafka's records exist
+	isStored := s.admitter == nil || s.admitter.Owns(entity) // the entity is not loaded yet, so Owns tells only whether it has Kafka records
 	recs, samples := s.loadBuffer, s.samplesPrefix(entity)
 	s.loadBuffer = nil
 	s.pause()
@@ -180,8 +180,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) load(entity string) error {
 	}
 	if pending && !slices.Contains(s.required, entity) {
 		// This entity has records of an open transaction. It should have been loaded when the shard opened, but it was unreadable
-		// then. The transaction may have ended since, with a marker that is not durable yet. This read cannot see such a marker,
-		// so the shard must open again.
+		// then. The transaction may have ended since, with a marker that is not durable yet. The read above cannot see such a
+		// marker. So drop the machine, which makes the shard open again.
 		s.drop()
 		return nil
 	}
@@ -202,8 +202,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) endLoad(entity string, recs []located[Rec])
 	s.finish(nil, nil)
 }
 
-// samplesPrefix returns the key prefix of a group's offset samples, if loading the group must read them too. Otherwise it returns
-// nil.
+// samplesPrefix returns the key prefix of the record with a group's recent offset samples, which are snapshots of its offsets. It
+// returns nil if loading the entity need not read that record.
 func (s *Shard[Req, Rec, Resp, Eff]) samplesPrefix(entity string) []byte {
 	if m, is := s.m.(groupMachine); is {
 		return m.SamplesPrefix(entity)
@@ -217,11 +217,12 @@ type located[Rec any] struct {
 	rec Rec
 }
 
-// read reads an entity without the shard's lock, so that steps of other entities can run meanwhile. It regularly takes the lock
-// for a short time to apply the records that it has read. It returns the records that are still to be applied.
+// read reads an entity's records without the shard's lock, so that the shard can serve other entities meanwhile. It regularly
+// takes the lock for a short time to apply the records that it has read. It returns the records that are still to be applied. If
+// isStored is false, the entity has no Kafka records, and read looks only for kcoord's own (private) records.
 //
-// While it reads a large entity, it limits itself to half of a core. Using more would delay the requests of all shards on
-// machines with few cores. If isStored is false, the entity can have only private records.
+// For a large entity, read limits itself to half of a core. Using more would delay the requests of all shards on computers with
+// few cores.
 func (s *Shard[Req, Rec, Resp, Eff]) read(epoch uint64, log storage.Log, entity string, isStored bool, prefixes [][]byte, buffer []located[Rec]) (recs []located[Rec], pending bool, err error) {
 	const batch, pauseAfter = 64, 1024
 	recs, read := buffer, 0

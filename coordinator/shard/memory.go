@@ -23,7 +23,7 @@ type Memory struct {
 	heap    *heapWatch
 
 	unused   atomic.Int64 // bytes of the entities that no request has used since they were loaded
-	used     atomic.Int64 // bytes of the other entities
+	used     atomic.Int64 // bytes of the idle entities that a request has used
 	unstored atomic.Int64 // the part of used that belongs to entities without records
 
 	misses, evictions atomic.Int64
@@ -52,7 +52,7 @@ func (m *Memory) Misses() int64 { return m.misses.Load() }
 // Evictions returns how many entities were evicted after a request had used them.
 func (m *Memory) Evictions() int64 { return m.evictions.Load() }
 
-// Full returns a channel that gets a signal when the limit is exceeded. The receiver should then call Evict.
+// Full returns a channel that gets a signal when idle entities take too much memory. The receiver should then call Evict.
 func (m *Memory) Full() <-chan struct{} { return m.full }
 
 // footprint contains the numbers that a shard has last reported to its Memory.
@@ -139,7 +139,8 @@ func (m *Memory) Evict(shards []Evicter) {
 	evictOldest(shards, &m.used, m.limit.Load())
 }
 
-// evictOldest evicts the least recently used entities if a counter of their memory exceeds a limit.
+// evictOldest evicts the least recently used entities if their memory exceeds limit. The counter used holds that memory, in
+// bytes.
 func evictOldest(shards []Evicter, used *atomic.Int64, limit int64) {
 	if used.Load() <= limit {
 		return

@@ -42,7 +42,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Orphans() (storage.OrphanReader, error) {
 	return s.openLog()
 }
 
-// PrivateKeys visits the keys of the durable private records that begin with a prefix. It reads without the lock.
+// PrivateKeys visits those keys of kcoord's own (private) records that begin with prefix. It sees only durable records, and reads
+// without the shard's lock.
 func (s *Shard[Req, Rec, Resp, Eff]) PrivateKeys(prefix string, visit func(key []byte)) error {
 	defer panics.Exit()
 	log, err := s.openLog()

@@ -6,9 +6,10 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// privateNames is a filter of the groups or transactional ids that have private records. For all other ids, a load can skip the
-// search for such records. The filter must never miss an id, because that id could get the wrong owner. So the shard adds every
-// key that it appends. privateNames is safe for concurrent use.
+// privateNames is a filter of the groups or transactional ids for which the log has kcoord's own (private) records. For all other
+// ids, a load can skip the search for such records. These records can decide whether kcoord or the broker owns an id, so the
+// filter must never miss an id. The shard therefore passes every key that it appends to the filter. privateNames is safe for
+// concurrent use.
 type privateNames struct{ filter namefilter.Filter }
 
 // add adds a group or transactional id to the filter, if the key belongs to one of kcoord's private records about it. It ignores
@@ -31,8 +32,8 @@ func (p *privateNames) prefixes(log storage.OrphanReader, id string, samples []b
 	return all
 }
 
-// mayHave reports whether a group or transactional id may have private records. Only the result false is certain. It may read the
-// log.
+// mayHave reports whether the log may have kcoord's own (private) records about a group or transactional id. It can give false
+// positives, but no false negatives. It may read the log.
 func (p *privateNames) mayHave(log storage.OrphanReader, id string) bool {
 	return p.filter.MayHave(id, func() error {
 		prefixes := [][]byte{[]byte(ownership.MovePrefix), []byte(ownership.RecordPrefix)} // KeyPrefix would also scan the history

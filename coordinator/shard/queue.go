@@ -2,12 +2,12 @@ package shard
 
 import "github.com/kcoord/kcoord/storage"
 
-// maxCopied is how many released replies and effects are copied out of their slice, so that the shard can reuse the slice. If
-// more are released at once, the shard hands over the slice itself.
+// maxCopied limits the copying of released replies and effects. The shard copies up to this many out of their slice, so that it
+// can reuse the slice. If more are released at once, it can hand over the slice itself.
 const maxCopied = 2
 
-// position is a point in a shard's progress: a log offset, and a number of leadership confirmations. It describes either how much
-// the shard has requested, or how much its log has completed.
+// position is a log offset together with a number of confirmations that this node leads its quorum. It describes either the
+// appends and confirmations that the shard has requested, or those that its log has completed.
 type position struct {
 	offset        storage.Offset
 	confirmations int64 // calls of Log.Confirm since the shard opened

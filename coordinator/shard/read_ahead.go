@@ -19,25 +19,25 @@ const (
 	// readAheadAfter is how many entities a shard loads singly before it starts to read their neighbors too. A quiet shard would
 	// gain nothing from that.
 	readAheadAfter = 16
-	// maxPageRecords is the most records that an entity may have to be loaded as part of a page. A larger entity is loaded by
-	// itself, because such a load pauses for other requests.
+	// maxPageRecords limits the records of an entity that is loaded as part of a page. A larger entity is loaded by itself,
+	// because the load of a single entity pauses regularly to let other requests run.
 	maxPageRecords = 128
 )
 
-// groupMachine lists the optional methods that only the machine of groups implements. Transactional ids do not need them, because
-// they have only one record and no offset samples.
+// groupMachine lists the optional methods that only the machine of groups implements. The machine of transactional ids does not
+// need them, because such an id has only one record, and no history of offsets.
 type groupMachine interface {
 	SamplesPrefix(id string) []byte
 	KeepLoaded(id string, before time.Time)
 }
 
-// pages lists the entities that were stored when the shard opened, except those with pending records. An entity that gets pending
-// records later stays in memory, so it is not read again. The zero value has no pages.
+// pages lists the entities that may be read ahead: those that were stored when the shard opened, and had no records of an open
+// transaction. An entity that gets such records later stays in memory, so it is not read again. The zero value has no pages.
 type pages struct {
 	entities []string // sorted
 	isRead   []bool
 	loads    int
-	until    time.Time // read-ahead ends at this time, when writes from before the start are no longer recent
+	until    time.Time // read-ahead ends at this time, which is recentTime after the shard opened
 }
 
 func newPages(entities []string, now time.Time) pages {
@@ -62,8 +62,8 @@ func (p *pages) take(entity string, now time.Time) []string {
 	return slices.Clone(p.entities[n*pageSize : min((n+1)*pageSize, len(p.entities))])
 }
 
-// readAhead loads the recently written entities of a page. After an error it loads none of them. The error is reported later,
-// when a request loads one of them.
+// readAhead loads the recently written entities of a page. If the read fails, it loads none of them and reports nothing. A
+// request that needs an unreadable entity gets the error later.
 //
 // REQUIRES: mu held. It is released during the read.
 func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
@@ -92,7 +92,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) readAhead(page []string) {
 		s.o.Memory.misses.Add(1)
 		s.endLoad(entity, found[i])
 		if m, isOpen := s.m.(groupMachine); isOpen {
-			m.KeepLoaded(entity, r.since) // r.since is before the shard's start, and so before any real use
+			m.KeepLoaded(entity, r.since) // r.since is before the shard opened, so entities that requests have used are evicted later
 		}
 	}
 }
@@ -103,7 +103,7 @@ type pageReader[Rec any] struct {
 	private *privateNames
 	decode  func(storage.Record) Rec
 	page    []string
-	samples [][]byte // see Shard.samplesPrefix
+	samples [][]byte // for each entity of page, the result of Shard.samplesPrefix
 	since   time.Time
 }
 
@@ -135,8 +135,8 @@ func (r *pageReader[Rec]) read() ([][]located[Rec], error) {
 	return found, r.addOrphans(found)
 }
 
-// addOrphans loads the private records (kcoord's own records about an entity) of each entity that was found. It appends them to
-// that entity's element of found.
+// addOrphans reads kcoord's own (private) records about each entity whose element of found is not nil. It appends them to that
+// element.
 func (r *pageReader[Rec]) addOrphans(found [][]located[Rec]) error {
 	var prefixes [][]byte
 	owners := map[string]int{} // maps a key prefix to its entity's index in the page

@@ -15,8 +15,8 @@ import (
 
 // Errors that Do replies with instead of a response.
 var (
-	// ErrFailed means that the shard failed, or was closed, before the step was durable. The step may have taken
-	// effect.
+	// ErrFailed means that the shard failed, or was closed, before the request's result was durable. The request may still have
+	// taken effect.
 	ErrFailed = errors.New("shard: failed before the request was durable")
 	// ErrLoading means that the shard or the entity could not be read. A retry may succeed.
 	ErrLoading = errors.New("shard: cannot be read")
@@ -40,8 +40,8 @@ type Options[Req, Rec, Resp, Eff any] struct {
 	Effect func(Eff)
 	// Timer is called, under the shard's lock, when the time of the next Fire has changed.
 	Timer func(at time.Time)
-	// Stepped is called, under the shard's lock, after each step. After the machine was dropped, it is called with nil.
-	// The field Stepped itself may be nil.
+	// Stepped is an optional callback. The shard calls it with the machine each time the machine has run, and with nil after it
+	// has dropped the machine. It runs under the shard's lock.
 	Stepped func(m machine.Machine[Req, Rec, Resp, Eff])
 	// Memory limits the memory of idle entities. Nil: nothing is evicted.
 	Memory *Memory
@@ -72,7 +72,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	// sends its reply.
 	end     position
 	durable position
-	now     time.Time // the time of the latest step
+	now     time.Time // the time that the machine got in its latest call
 
 	token    machine.Token // the token of the latest request
 	parked   map[machine.Token]func(Resp, error)
@@ -87,7 +87,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	loadBuffer []located[Rec]
 
 	progress *progress   // what the log has reported
-	reported atomic.Bool // true if the log has changed progress, and the shard has not handled that yet
+	reported atomic.Bool // true if the log has updated the field progress, and the shard has not handled the update yet
 
 	footprint footprint
 	due       time.Time // the time that was last passed to Options.Timer
@@ -99,7 +99,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	out machine.Output[Rec, Resp, Eff]
 }
 
-// delivery is a reply or an effect. The shard holds it back until the records of its step are durable.
+// delivery is a reply or an effect. The shard holds it back until all records that were appended before it are durable.
 type delivery[Resp, Eff any] struct {
 	gate  position // the delivery is released when the log has reached this position
 	kind  kind
@@ -207,8 +207,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Evict(before time.Time) (oldest, latest tim
 	return s.m.Evict(s.durable.offset, before)
 }
 
-// tick begins a step. Machines see whole milliseconds, as in records. Otherwise the state in memory would differ from
-// the one after a replay.
+// tick sets the time for the next call of the machine (a step). It truncates the time to milliseconds, as records do. Otherwise
+// the state in memory would differ from the state after a replay of the log.
 func (s *Shard[Req, Rec, Resp, Eff]) tick() {
 	now := s.o.Now()
 	if s.o.Monotonic != nil {
@@ -245,8 +245,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Reopen(before func(end storage.Offset)) err
 	return nil
 }
 
-// Look calls the given function between two steps. The function gets the machine, or nil if the shard is not open. The
-// state may not be durable yet, so use it for statistics and not for replies. The function must not block.
+// Look calls see under the shard's lock. see gets the machine, or nil if the shard is not open. The machine's state may not be
+// durable yet, so use it for statistics and not for replies. see must not block.
 func (s *Shard[Req, Rec, Resp, Eff]) Look(see func(machine.Machine[Req, Rec, Resp, Eff])) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -288,8 +288,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) Waiting() (gated, parked int) {
 	return s.gated.len(), len(s.parked)
 }
 
-// finish ends a step. It applies and appends the step's records, and delays the replies and effects until the records are
-// durable. The arguments in and reply are nil if the step does not belong to a request.
+// finish completes a call of the machine (a step). It applies and appends the new records, and delays the replies and effects
+// until the records are durable. The arguments in and reply are nil if the call was not for a request.
 func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(Resp, error)) {
 	defer s.out.Reset()
 	if len(s.out.Records) > 0 {
@@ -337,8 +337,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	}
 }
 
-// write encodes, applies and appends the records of a step. If the records exceed the machine's size limit for the request, the
-// machine refuses the request, and nothing is written.
+// write encodes, applies and appends the records that the machine has just produced. If the records exceed the machine's size
+// limit for the request, the machine refuses the request, and nothing is written.
 func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 	limit := math.MaxInt
 	if in != nil {
@@ -372,7 +372,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 // failed drops the machine after a failed append.
 func (s *Shard[Req, Rec, Resp, Eff]) failed(err error) {
 	if errors.Is(err, storage.ErrDeposed) {
-		s.closed = true // a later term opens new shards, so this one never opens again
+		s.closed = true // never open again: if this node becomes the leader again, it creates new shards
 	} else {
 		s.o.Failed(fmt.Errorf("shard %d: append: %w", s.o.ID, err))
 	}

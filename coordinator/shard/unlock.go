@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// progress holds the log's latest report on how far it is durable. The shard gets a new progress each time it opens, so that late
-// reports of an earlier log have no effect.
+// progress holds the log's latest report of which records are durable. The shard allocates a new progress struct each time it
+// opens, so that late reports from an earlier log have no effect.
 type progress struct {
 	end           atomic.Int64
 	confirmations atomic.Int64
@@ -28,8 +28,8 @@ func (s *Shard[Req, Rec, Resp, Eff]) report(p *progress, end storage.Offset, err
 	s.notify()
 }
 
-// confirm holds back the replies and effects of this step, and of later ones, until the quorum has confirmed that this node is
-// its leader.
+// confirm holds back the replies and effects of the machine's latest call, and of later calls, until the quorum has confirmed
+// that this node is the leader.
 func (s *Shard[Req, Rec, Resp, Eff]) confirm() {
 	s.end.confirmations++
 	p := s.progress

@@ -25,8 +25,9 @@ func NameInTxn(topic string) string {
 // the broker's __consumer_offsets to the transaction. The response is a WriteVerdict. The node fills in the partition numbers.
 type BeginOffsets struct {
 	VerifyOffsets
-	// Implicit is true from version 5 of TxnOffsetCommit on. The request may then begin the transaction. Clients with earlier
-	// versions have sent AddOffsetsToTxn first, which adds the group's shard at kcoord even if the broker owns the group.
+	// Implicit is true for TxnOffsetCommit version 5 and later, which may begin the transaction. With earlier versions, the
+	// client has sent AddOffsetsToTxn first. That request adds kcoord's shard of the group to the transaction, even if the broker
+	// owns the group.
 	Implicit        bool
 	BrokerPartition int32
 }

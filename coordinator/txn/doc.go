@@ -1,8 +1,8 @@
 // Package txn is the state machine of the transactional ids of one shard. It decides who is the current producer of an
 // id, which partitions belong to its transaction, and how the transaction ends.
 //
-// It implements machine.Machine. It never parks a request: every request gets its reply in its own step. If necessary,
-// the reply asks the client to retry.
+// It implements machine.Machine. It never keeps a request waiting: the call that handles a request also replies to it. If
+// necessary, the reply asks the client to retry.
 //
 // # Invariants
 //

@@ -27,9 +27,11 @@ func (e *entry) isEpochOver(p Producer) bool {
 	return e.epochOver && p == e.producer || slices.ContainsFunc(e.doubts, func(d Doubt) bool { return d.IsEpochOver && d.Producer == p })
 }
 
-// refuseEpoch answers a request of a producer that must get its next epoch. An open transaction can still commit if it adds no
-// more partitions. refuseEpoch never answers an abort itself: the broker's coordinator or the Machine handles it. If
-// Passage.ReplacesCode is set, the caller must pass the abort's error code through AbortCode.
+// refuseEpoch answers a request of a producer that must get its next epoch before it adds partitions. The producer can still
+// commit its open transaction if it adds no more partitions.
+//
+// refuseEpoch leaves an abort to the coordinator, which is the broker or the Machine. If ReplacesCode is set in the result, the
+// caller must convert the coordinator's error code with Passage.AbortCode.
 func (e *entry) refuseEpoch(r Pass) Passage {
 	if !e.isEpochOver(r.Producer) {
 		return Passage{}
@@ -52,7 +54,7 @@ func (e *entry) refuseEpoch(r Pass) Passage {
 		told.stage = refusedOffsets
 		return answered(unknownProducerID)
 	case told.stage == refusedNothing: // nothing was refused, so the coordinator knows the whole transaction and can answer
-	case r.Action == ActCommit && told.stage == refusedAdding: // reset the stage, so that an abort after a successful commit fails
+	case r.Action == ActCommit && told.stage == refusedAdding: // reset the stage: if the commit succeeds, a later abort must get the coordinator's error
 		told.stage = refusedNothing
 	case r.Action == ActAbort && r.Version < 2 && told.stage == refusedOffsets:
 		return Passage{ReplacesCode: true, Code: unknownProducerID}

@@ -9,9 +9,10 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// With Config.History, an event is written in the step that causes it. Only routine events (see isRoutine) may be delayed,
-// because a client can cause them in a tight loop. Each id has a budget for their records, and a repeated event is written at
-// growing intervals. Each record contains the total count so far, so a crash loses only the latest repetitions.
+// With Config.History, the machine writes an event to the history together with the change that causes it. Only routine events
+// (see isRoutine) may be delayed, because a client can cause them in a tight loop. Each transactional id has a rate limit (its
+// budget) for writing them, and a repeated event is written at growing intervals. Each record contains the number of repetitions
+// so far, so a crash loses only the latest ones.
 //
 // A shard also copies its events about fenced producers and refused requests into the history of the empty transactional id,
 // which no producer can use. So listing all such events takes one read for each shard.
@@ -56,7 +57,7 @@ func (m *Machine) save(e *entry, ev *Event) {
 	}
 }
 
-// hasBudget reports whether the id may write a routine event now.
+// hasBudget reports whether the id's rate limit allows it to write a routine event (see isRoutine) to the history now.
 func (m *Machine) hasBudget(e *entry) bool {
 	untilFull := time.Duration(e.budgetFull-m.now.UnixMilli()) * time.Millisecond
 	if untilFull > burstOfWrites*writeInterval { // the clock was set back

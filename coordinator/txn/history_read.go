@@ -49,9 +49,9 @@ func (ev *Event) LacksOther() bool {
 	return ev.Other.isUnknown() && ev.otherProducer() != state.NoProducer
 }
 
-// FindOther fills in ev.Other, the second client that the event involves. The argument starts has the transactional id's events
-// of the kind history.ProducerStarted. FindOther considers the starts with the other producer's id. It picks the one with the
-// same epoch, or else the one with the closest earlier epoch.
+// FindOther fills in ev.Other, the second client that the event involves. The argument starts lists the transactional id's
+// history.ProducerStarted events. FindOther searches them for the event that gave the second client its producer id and epoch. If
+// there is none, it takes the event with the same producer id and the closest earlier epoch.
 func (ev *Event) FindOther(starts []Event) {
 	wanted, closest := ev.otherProducer(), state.NoEpoch
 	for _, s := range starts {
@@ -67,7 +67,7 @@ func (ev *Event) FindOther(starts []Event) {
 // IsFence reports whether the event has fenced a producer, or has refused a request.
 func (ev *Event) IsFence() bool {
 	switch ev.Rule {
-	case RuleInit: // counts even with the same client id and host, because two instances of an application often share both
+	case RuleInit: // a fence even if client id and host stay the same, because two instances of an application often share both
 		return ev.Before != state.NoProducer
 	case RuleRotated:
 		return !ev.Other.is(ev.By)

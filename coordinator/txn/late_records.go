@@ -27,7 +27,7 @@ import (
 type Doubt struct {
 	Producer Producer `json:"producer"`
 	Topics   Topics   `json:"topics,omitempty"`
-	// IsOfBroker is true if the broker has issued the producer id.
+	// IsOfBroker is true if the producer got its id from the broker's transaction coordinator, and not from kcoord.
 	IsOfBroker bool `json:"ofBroker,omitempty"`
 	// IsEpochOver is true if the producer may not add partitions any more.
 	IsEpochOver bool `json:"epochOver,omitempty"`
@@ -35,8 +35,8 @@ type Doubt struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// NoteDoubt reports that late records may still reach the partitions of a transaction that the broker coordinates. The machine
-// stores these partitions in a Doubt. The response is a Result.
+// NoteDoubt reports that records of a transaction may still reach its partitions after the markers. The transaction's coordinator
+// is the broker, not kcoord. The machine stores the partitions in a Doubt. The response is a Result.
 type NoteDoubt struct {
 	TransactionalID string
 	Producer        Producer
@@ -63,7 +63,7 @@ type Looked struct {
 	Open Topics
 	// Past lists the partitions that have seen a later epoch of the producer, and so refuse its late records.
 	Past Topics
-	// EpochAtBroker is the producer's current epoch at the broker, if the broker has issued the producer id. Otherwise it is 0.
+	// EpochAtBroker is the producer's current epoch at the broker's transaction coordinator. It is 0 unless IsOfBroker is set.
 	EpochAtBroker Epoch
 }
 
@@ -84,7 +84,8 @@ type looks struct {
 	refusal refusal
 }
 
-// cleanPartitions lists the partitions without an open record, as found by the latest Look that a request has waited for.
+// cleanPartitions lists the partitions in which a Look has found no open record of the producer. It holds the result of the
+// latest Look that had IsAwaited set.
 type cleanPartitions struct {
 	topics        Topics
 	at            time.Time
@@ -140,9 +141,9 @@ func (d Doubt) among(p Producer, added Topics) Topics {
 	return d.Topics.Within(added)
 }
 
-// admitDoubtful reports whether a producer may add partitions to its transaction now. That requires a recent check which has
-// found no late record of an earlier transaction in them. After such a check, admitDoubtful removes the partitions from e.doubts.
-// Without one, it emits a Look, which checks the partitions for late records.
+// admitDoubtful reports whether a producer may add partitions to its transaction now. A partition in e.doubts may hold a late
+// record of an earlier transaction. The producer may add such a partition only if a recent check has found no late record there.
+// admitDoubtful then normally removes the partition from e.doubts. If there is no such check, it starts one by emitting a Look.
 func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output) bool {
 	isAdmitted, hasChanged := true, false
 	doubts := slices.Clone(e.doubts)
@@ -155,8 +156,8 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 		case m.now.Sub(clean.at).Abs() > cleanFor || !clean.topics.Contain(wanted):
 			m.look(e, d, wanted, true, out)
 			isAdmitted = false
-		case p.Epoch < clean.epochAtBroker: // keep the doubt: the broker will refuse this fenced producer
-		case !d.IsOfBroker && !d.Until.IsZero() && !slices.ContainsFunc(added, isAtBroker): // keep the doubt until the TxnOffsetCommit adds the partition
+		case p.Epoch < clean.epochAtBroker: // keep the partitions in e.doubts: the broker will refuse this fenced producer
+		case !d.IsOfBroker && !d.Until.IsZero() && !slices.ContainsFunc(added, isAtBroker): // keep the partition in e.doubts until a TxnOffsetCommit adds it
 		default:
 			doubts[i].Topics, hasChanged = d.Topics.Without(wanted), true
 		}
@@ -172,7 +173,7 @@ func (m *Machine) admitDoubtful(e *entry, p Producer, added Topics, out *output)
 }
 
 // lookWhileIdle checks an id's partitions for late records, without waiting for a request of its producer. It runs periodically
-// while one of the id's doubts has Until set.
+// as long as an element of e.doubts has a nonzero Until.
 func (m *Machine) lookWhileIdle(e *entry, out *output) {
 	m.aborts.Postpone(&e.looksAgain, m.now)
 	for _, d := range e.doubts {
@@ -236,7 +237,7 @@ func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 	switch {
 	case len(d.Topics.Within(r.Open)) > 0 && !d.IsEpochOver:
 		d.IsEpochOver = true
-		m.look(e, *d, r.Topics.Within(d.Topics), r.IsAwaited, out) // this Look runs only after the end of the epoch is durable
+		m.look(e, *d, r.Topics.Within(d.Topics), r.IsAwaited, out) // like every effect, this Look starts only after the change above is durable
 		if e.Stored {
 			m.note(e, Event{Rule: RuleLateRecord, Before: d.Producer, After: d.Producer})
 		}
@@ -249,8 +250,8 @@ func (m *Machine) looked(e *entry, r Looked, out *output) Response {
 	return Result{none}
 }
 
-// dropDoubts stops the checks for late records of a retired producer id, because its partitions may hold transactions that are
-// missing from kcoord's log.
+// dropDoubts stops the checks for late records of a retired (permanently fenced) producer id. The producer's partitions may hold
+// transactions that kcoord's log lacks, and a check could mistake their records for late ones.
 func (m *Machine) dropDoubts(e *entry, id ProducerID, out *output) {
 	if kept := slices.DeleteFunc(slices.Clone(e.doubts), func(d Doubt) bool { return d.Producer.ID == id }); len(kept) < len(e.doubts) {
 		m.storeDoubts(e, kept, out)
@@ -266,8 +267,9 @@ func (m *Machine) storeDoubts(e *entry, doubts []Doubt, out *output) {
 	h.store(e.id, out)
 }
 
-// applyDoubts updates e.doubts and their timer after the record producerChange has changed. It ignores the doubts in a restored
-// log, because their partitions may hold later transactions.
+// applyDoubts updates e.doubts, and the timer that checks them for late records, after the id's producerChange record has
+// changed. If the record comes from a restored log, e.doubts stays empty, because the partitions may hold transactions that the
+// log lacks.
 func (m *Machine) applyDoubts(e *entry, isRestored bool) {
 	e.doubts = nil
 	if h := e.producerChange(); h != nil && !isRestored {

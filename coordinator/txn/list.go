@@ -28,8 +28,8 @@ func Pattern(s *string) (re *regexp.Regexp, code int16) {
 	return compiled.Regexp(), none
 }
 
-// list lists all ids of the shard, whether or not they are in memory. Unknown state names are returned in the response.
-// If the filter contains only unknown names, no id matches.
+// list lists the shard's transactional ids that match r, whether or not they are in memory. The response also lists the names in
+// r.States that are not valid states. If r.States contains only such names, no id matches.
 func (m *Machine) list(r List) Response {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	// Use sets, because filters may be very long.
@@ -69,8 +69,8 @@ func (m *Machine) list(r List) Response {
 	return resp
 }
 
-// began reports whether the transaction began longer ago than r.LongerThan. For an id without a transaction, the start timestamp
-// counts as -1, as in Kafka.
+// began reports whether the transaction began more than r.LongerThan ago. For an id without a transaction, it uses the start
+// timestamp -1, as Kafka does.
 func (e *entry) began(m *Machine, r List) bool {
 	started := e.started
 	if started.IsZero() {

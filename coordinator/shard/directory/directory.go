@@ -47,7 +47,7 @@ type Directory[E Entity] struct {
 	create  func(id string) E
 	unload  func(E)
 
-	recent E // the latest result of Find, because a step looks up the same entity several times
+	recent E // the latest result of Find, because a machine looks up the same entity several times in a row
 
 	// The lists of idle entities. unused holds those that no request has used since they were loaded. The others are in stored or
 	// unstored, depending on Entry.Stored.
@@ -147,9 +147,9 @@ func (d *Directory[E]) Used(e E, now time.Time, idle bool) {
 	}
 }
 
-// Expected keeps a newly loaded entity in memory, because a request for it is likely. It marks the entity as used, with a time of
-// use just before both the argument before and the oldest use of any other stored entity. So the entity is evicted ahead of those
-// that a request has really used.
+// Expected keeps a newly loaded entity in memory, because a request for it is likely. It marks the entity as the least recently
+// used of the stored entities, so that those that a request has really used are evicted later. The time of use that it records is
+// earlier than the argument before.
 func (d *Directory[E]) Expected(e E, before time.Time) {
 	u := usageOf(e)
 	if u.list != &d.unused || !e.Base().Stored {
@@ -163,8 +163,8 @@ func (d *Directory[E]) Expected(e E, before time.Time) {
 	d.stored.pushFront(u)
 }
 
-// Changed must be called after a record that may have changed the entity's field Stored, or made the entity idle or busy. Only
-// such a change counts as a use of the entity. Other records do not, because background work writes them too.
+// Changed must be called after a record that may have changed the entity's field Stored, or made the entity idle or busy. If the
+// record did either, Changed marks the entity as used. Otherwise it does not, because background work writes records too.
 func (d *Directory[E]) Changed(e E, now time.Time, idle bool) {
 	u := usageOf(e)
 	if idle != (u.list != nil) || !u.used.IsZero() && e.Base().Stored != (u.list == &d.stored) {
@@ -201,12 +201,12 @@ func (d *Directory[E]) Evict(durable storage.Offset, before time.Time) (oldest, 
 	return d.evict(durable, before, &d.unused, &d.unstored, &d.stored)
 }
 
-// EvictTransient is like Evict, for the transient entities.
+// EvictTransient is like Evict, but evicts only entities that are not stored, or that no request has used since they were loaded.
 func (d *Directory[E]) EvictTransient(durable storage.Offset, before time.Time) (oldest, latest time.Time, some bool) {
 	return d.evict(durable, before, &d.unused, &d.unstored)
 }
 
-// Expired must be called in the step that deletes an entity for lack of use.
+// Expired must be called when the machine deletes an entity because it was not used.
 func (d *Directory[E]) Expired(e E) { d.expired = append(d.expired, e) }
 
 // EvictExpired evicts the expired entities whose records all have offsets below durable. It skips those that are busy or have

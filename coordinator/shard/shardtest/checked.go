@@ -9,14 +9,14 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Dumper is a machine that can print its hard state.
+// Dumper is a machine that can print its hard state, which is the state that is rebuilt from records.
 type Dumper[Req, Rec, Resp, Eff any] interface {
 	machine.Machine[Req, Rec, Resp, Eff]
 	Dump(w io.Writer)
 }
 
-// Checked wraps a machine, and panics in two cases: a step changes hard state, or a request's entity is not in memory. Only Apply
-// may change hard state.
+// Checked wraps a machine. It panics if a request's entity is not in memory, or if the machine changes its hard state outside of
+// Apply. Hard state is the state that is rebuilt from records.
 type Checked[Req, Rec, Resp, Eff any] struct {
 	Dumper[Req, Rec, Resp, Eff]
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Driver runs the steps of a machine without a shard. It applies the records of each step at once, and keeps them in a
-// slice as if all were durable. It checks that only Apply changes the hard state. Its clock is set by the test.
+// Driver runs a machine without a shard. After each call of the machine (a step), it applies the new records at once, and keeps
+// them in a slice as if all were durable. It checks that only Apply changes the hard state, which is the state that is rebuilt
+// from records. The test sets the driver's clock.
 type Driver[M Dumper[Req, Rec, Resp, Eff], Req, Rec, Resp, Eff any] struct {
 	Transcript
 	Machine   M
@@ -27,7 +28,7 @@ type Driver[M Dumper[Req, Rec, Resp, Eff], Req, Rec, Resp, Eff any] struct {
 	Fail    func(format string, args ...any)
 	Load    func(entity string) // applies the stored records of an entity
 	Show    func(Rec) string
-	Replied func([]machine.Reply[Resp]) // called for each step, after its records were applied
+	Replied func([]machine.Reply[Resp]) // called after each call of the machine, once the new records are applied
 	Effect  func(Eff)
 }
 
@@ -44,7 +45,8 @@ func (d *Driver[M, Req, Rec, Resp, Eff]) Need(entity string) {
 	}
 }
 
-// Step runs one step, applies its records, and passes on its replies and effects.
+// Step runs the function step, which calls the machine once. It then applies the machine's new records, and passes on its replies
+// and effects.
 func (d *Driver[M, Req, Rec, Resp, Eff]) Step(step func()) {
 	before := Dump(d.Machine)
 	step()
