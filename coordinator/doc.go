@@ -38,17 +38,19 @@
 // The brokers do not know kcoord's transactions. So a transactional Produce is forwarded in version 11 or earlier, because
 // with later versions brokers ask their own coordinator.
 //
-// A transaction of kcoord can commit offsets to a group of the broker. It then includes the broker's partition under the
-// name __consumer_offsets@broker. A commit marks that partition last, so that a loss of kcoord cannot commit the offsets
-// without the records. If a transaction of the broker commits offsets to a group of kcoord, the group moves back to the
-// broker, because the broker's marker would never reach kcoord. The group checks the member first, so that an outsider cannot
-// cause this move.
+// A transaction that kcoord owns can commit offsets to a group that the broker owns. The transaction then includes that group's
+// partition of __consumer_offsets, under the name __consumer_offsets@broker. That partition gets its commit marker last. So even
+// if kcoord is lost between two markers, the offsets are not committed without the records.
 //
-// Each start and each new leader compares the log with the brokers, and fences the producers that differ. So kcoord notices
-// a restored log. Transactions wait for this comparison; groups do not.
+// In the opposite case, the broker owns the transaction and kcoord owns the group. The broker's marker would never reach kcoord,
+// so the group moves back to the broker. The group first checks the member that commits, so that an outsider cannot cause this
+// move.
+//
+// After each start and each election, kcoord compares the producers in its log with those at the brokers, and fences the producers
+// that differ. So kcoord notices a restored log. Transactions wait for this comparison; groups do not.
 //
 // # Clocks
 //
-// If the wall clock jumps, the timers of sessions, rebalances and transactions move with it, because they measure elapsed
-// time. Retention times compare dates, and package calendar keeps a jump from shortening them.
+// The timers of sessions, rebalances and transactions measure elapsed time. So if the wall clock jumps, their deadlines move with
+// it. Retention times compare dates, and package calendar keeps a jump from shortening them.
 package coordinator

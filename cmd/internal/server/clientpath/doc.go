@@ -1,10 +1,11 @@
 // Package clientpath tests whether clients can reach the coordinator, by taking the same steps as a client. So it also finds
 // faults for which kcoord has no specific check.
 //
-// In each round, a node connects to its own listeners, and asks for Metadata and for the coordinator. Then it connects to the
-// addresses in these answers, and asks who responds there. That last question needs no login, and no request needs a right or
-// writes anything. Each node tries its own address and the coordinator's. Gateways, the sidecars of coordinator brokers and the
-// leader also try those of all brokers.
+// The test is repeated in rounds. In each round, a node connects to its own listeners, and asks for Metadata and for the
+// coordinator. Then it connects to the addresses in these answers, and asks who responds there. That last question needs no
+// login, and no request needs a right or writes anything. Each node tries its own address and the coordinator's. The leader and
+// all gateways also try the address of each broker that clients reach through kcoord. So do all sidecars, if some brokers have no
+// sidecar.
 //
 // A step can fail in two ways: it gets a wrong answer, or none. One rule decides what that means:
 //
