@@ -34,8 +34,8 @@ func (c *checks) take() []any {
 	return queue
 }
 
-// runChecks sends the queued requests one after the other. Entities that were loaded only for their check are evicted
-// immediately. runChecks pauses half of the time, so that other requests are not delayed.
+// runChecks sends the queued requests to their shards, one after the other. If a group or transactional id was loaded only for
+// its check, it is evicted from memory immediately. runChecks sleeps as long as it works, so that other requests are not delayed.
 func (n *Node) runChecks() {
 	const maxWork = 2 * time.Millisecond
 	var worked time.Duration

@@ -7,8 +7,9 @@ import "context"
 func (n *Node) BeginShutdown() { n.retries.close() }
 
 // DrainWrites prepares an orderly stop or a transfer of the leadership. It holds back new transactional writes, and waits for
-// those in flight until the context ends. If all writes of a transaction were answered, the next coordinator can abort it without
-// ending the producer's epoch. For that, the next node's Options.CoordinatorEpoch must directly follow this node's latest epoch.
+// those in flight until the context ends. If all writes of a transaction were answered, the next coordinator can abort that
+// transaction and let the producer keep its epoch. This works only if the next node's Options.CoordinatorEpoch directly follows
+// this node's latest coordinator epoch.
 //
 // Call resume if this node keeps running after all.
 func (n *Node) DrainWrites(ctx context.Context) (resume func()) {

@@ -15,7 +15,7 @@ type flagAlias struct {
 	placeholder string   // if set, the alias applies only to flags whose placeholder contains this text
 	command     string   // if set, the alias applies only to this command
 	argument    string   // if a command's first positional argument has this name, the alias stands for that argument
-	patternsOf  []string // under these parent commands, the alias also stands for a pattern argument that matches only its value
+	patternsOf  []string // under these parent commands, the alias also stands for a pattern argument; the pattern then matches exactly the alias's value
 }
 
 var flagAliases = []flagAlias{

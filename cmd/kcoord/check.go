@@ -115,8 +115,8 @@ func (c *checkCommand) placeTopics(protocol config.Protocol) string {
 func askAdmin(admin *cli.AdminFlags) check.AskKcoord {
 	return func(ctx context.Context) *adminpb.ClusterFeatures {
 		var resp *adminpb.DescribeVersionsResponse
-		// Ignore the error. If the call fails, the check's report suggests another command, which has flags for credentials and
-		// shows the error.
+		// Ignore the error. If the call fails, the report of kcoord check suggests another command. That command has flags for
+		// credentials, and shows the error.
 		_ = admin.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 			resp, err = api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})
 			return err

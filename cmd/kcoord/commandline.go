@@ -94,7 +94,7 @@ func (l commandLine) longFlag(word string) (name string, takesValue bool) {
 	if f := findFlag(l.command, word); f != nil {
 		return "--" + f.Name, !f.IsBool()
 	}
-	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // --percent-encoded is hidden, and takes no value
+	return word, strings.HasPrefix(word, "--") && !strings.Contains(word, "=") && word != "--percent-encoded" // findFlag does not find the hidden flag --percent-encoded, which takes no value
 }
 
 func (l commandLine) lacksCommand() bool {

@@ -128,7 +128,7 @@ func storedNames(argument string, words []string) (names []string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	_ = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error { // the shell cannot show errors
+	_ = a.CallAPI(ctx, func(ctx context.Context, api cli.API) error { // ignore the error, because tab completion cannot show it
 		switch argument {
 		case "group":
 			resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{})

@@ -33,7 +33,7 @@ type placeTopicsCommand struct {
 
 // Run prints the plan, and applies it.
 func (p *placeTopicsCommand) Run(ctx context.Context) error {
-	ctx, stop := untilHangup(ctx) // so that the brokers are cordoned again even if the terminal closes
+	ctx, stop := untilHangup(ctx) // the command may lift the brokers' cordon (cordoned.log.dirs), and must restore it even if the terminal closes
 	defer stop()
 	flags := cli.ServerFlags{Config: p.Config, Properties: p.Properties, Set: p.Set}
 	sidecar, err := flags.Load(nil)
@@ -128,8 +128,8 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *
 	})
 }
 
-// checkNoNewNames repeats the check that kcoord owns no groups or transactional ids, if the flag --back is set. Since the first
-// check, a node that has not reloaded its settings may have taken over new ones.
+// checkNoNewNames checks again that kcoord owns no groups or transactional ids. It does so only with the flag --back. A node that
+// has not reloaded its settings may have taken over new groups or ids after the first check.
 func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.AdminFlags) error {
 	if !p.Back {
 		return nil
@@ -142,8 +142,9 @@ func (p *placeTopicsCommand) checkNoNewNames(ctx context.Context, admin *cli.Adm
 	})
 }
 
-// checkOwnsNothing fails if kcoord still coordinates groups or transactional ids. Otherwise a broker without a sidecar would
-// become their coordinator. That broker would have only an older copy of the offsets, and none of kcoord's transactions.
+// checkOwnsNothing fails if kcoord still coordinates groups or transactional ids. After place-topics --back, a broker without a
+// sidecar would become their coordinator. That broker would have only an older copy of the offsets, and none of kcoord's
+// transactions.
 func checkOwnsNothing(ctx context.Context, api cli.API) (warnings []string, err error) {
 	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Broker: true})
 	if err != nil {
@@ -165,7 +166,7 @@ func checkOwnsNothing(ctx context.Context, api cli.API) (warnings []string, err 
 			return nil, fmt.Errorf("kcoord still owns transactional ids, such as %q: run kcoord txns give-back '.*'", t.GetTransactionalId())
 		}
 	}
-	if len(listed) > 0 { // kcoord cannot tell whether these producers have stopped for good
+	if len(listed) > 0 { // only warn, because kcoord cannot tell whether the producers of these ids will run again
 		warnings = append(warnings, fmt.Sprintf("the producers of %s, such as %q, still need kcoord: if they run, first let them commit, or restart them",
 			table.Count(int64(len(listed)), "transactional id"), listed[0].GetTransactionalId()))
 	}

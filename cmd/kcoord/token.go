@@ -31,7 +31,7 @@ func (t *tokenCreateCommand) Run() error {
 	}
 	old, err := textfile.Settings.ReadFile(t.File)
 	isNew := errors.Is(err, fs.ErrNotExist)
-	if textfile.IsExceeded(err) { // fail only if the file is too large: a missing or unreadable file may still be writable
+	if textfile.IsExceeded(err) { // ignore other errors of the read, because a missing or unreadable file may still be writable
 		return usererror.Errorf("cannot add the token: %w", err)
 	}
 	if len(old) > 0 { // append only to a token file: a new line would damage any other file, such as a backup
@@ -46,7 +46,7 @@ func (t *tokenCreateCommand) Run() error {
 		line = "\n" + line
 	}
 	f, err := os.OpenFile(t.File, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err == nil && isNew { // kcoord's user must read the file, and hashes of random tokens are not secret
+	if err == nil && isNew { // let all users read the file: kcoord may run as another user, and hashes of random tokens are not secret
 		_ = f.Chmod(0o644) // some file systems have no modes
 	}
 	if err == nil {

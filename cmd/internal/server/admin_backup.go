@@ -45,12 +45,12 @@ func (s *server) WriteBackup(out io.Writer, progress func(percent int)) (checksu
 			burst = 0
 			time.Sleep(backupPause)
 		}
-		return panics.Try(func() error { return w.Add(key, value) }) // a panic must not reach storage
+		return panics.Try(func() error { return w.Add(key, value) }) // the storage layer calls this function, and a panic there would end the process
 	}, progress)
 	if err != nil {
 		return "", err
 	}
-	source, err := s.backupSource(began) // call this after the export, so that no exported record has a later coordinator epoch
+	source, err := s.backupSource(began) // read the coordinator epoch after the export, so that no exported record has a later epoch
 	if err != nil {
 		return "", err
 	}

@@ -23,7 +23,7 @@ import (
 // watchClientPath keeps testing whether a client can reach the coordinator, until the shutdown.
 func (s *server) watchClientPath() {
 	var listeners []clientpath.Listener
-	security := "#" // the stored steps depend on the security settings, which decide whether a listener admits kcoord's account
+	security := "#" // stored test results are discarded if these settings change, because they decide whether a listener admits kcoord's account
 	for _, l := range s.clientListeners {
 		listeners = append(listeners, s.pathListener(l))
 		security += fmt.Sprintf(" %s:%s:%t", l.Name, l.config.Protocol, l.config.SSL.ChecksClients())
@@ -60,9 +60,9 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 	return v, s.listening.Load() && s.hasPorts() && s.checkBroker(s.upstream) == nil
 }
 
-// pathListener returns the functions with which package clientpath tests a listener. They connect with kcoord's account. They do
-// not verify certificates, because the account may trust other certificates than clients do. They log in only at this node's own
-// socket, which leads to its own broker.
+// pathListener returns the functions with which package clientpath tests a listener. The functions connect with kcoord's own
+// account, but log in only at this node's own socket, which leads to this node's broker. They do not verify certificates, because
+// that account and the clients may trust different certificates.
 func (s *server) pathListener(l *clientListener) clientpath.Listener {
 	p := clientpath.Listener{Advertised: l.Advertised}
 	if len(s.clientListeners) > 1 {
@@ -85,7 +85,7 @@ func (s *server) pathListener(l *clientListener) clientpath.Listener {
 			return nil, nil, err
 		}
 		socket, a := l.socket.Addr().String(), a
-		if l.shared != nil { // another process may have taken the shared port by now
+		if l.shared != nil { // another process may have taken the shared port, so log in only if the socket belongs to kcoord's Unix user
 			a.Guard = upstream.Guard{User: localuser.ByID(os.Geteuid()), Addresses: []string{socket}}
 		}
 		return askForCoordinator(ctx, socket, cmp.Or(p.Advertised, socket), a)

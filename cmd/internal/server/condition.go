@@ -47,8 +47,8 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 	}
 }
 
-// lastingProblem is like problem. But if a node of a quorum has a problem, it waits briefly for a leader and checks again, so
-// that a handover does not count.
+// lastingProblem is like s.problem, but does not report the short outage while the quorum changes its leader. If a node of a
+// quorum has a problem, lastingProblem waits briefly for a leader and checks again.
 func (s *server) lastingProblem(ctx context.Context) string {
 	if problem := s.problem(); problem == "" || s.quorum == nil {
 		return problem

@@ -83,7 +83,7 @@ type limitedConn struct {
 	net.Conn
 	listener *limitedListener
 	element  *list.Element    // in listener.open
-	place    *strangers.Place // nil if strangers are not limited
+	place    *strangers.Place // nil if there is no limit on unauthenticated connections
 
 	// listener.mu protects these fields.
 	isTrusted     bool

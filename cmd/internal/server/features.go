@@ -13,8 +13,8 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// startGuard starts package featureguard for a coordinator: the guard that checks changes of the cluster's features, and the
-// monitor that reports downgrades which bypass the guard.
+// startGuard starts the two parts of package featureguard for a coordinator. The guard checks changes of the cluster's features.
+// The monitor reports downgrades that bypass the guard.
 func (s *server) startGuard(node *coordinator.Node) (stop func()) {
 	sender, disconnect := s.upstream.Sender()
 	o := featureguard.Options{Node: node, Brokers: sender, Log: s.log}
@@ -36,7 +36,7 @@ func (s *server) clusterFeatures() *kmsg.ApiVersionsResponse {
 	return s.upstream.Versions()
 }
 
-// finalized returns the finalized version. On a new node of a quorum, its epoch is 0 until the node has received that version.
+// finalized returns the finalized metadata.version. A new node of a quorum returns epoch 0 until it has received that version.
 func (s *server) finalized() upgrade.Finalized {
 	if s.quorum != nil {
 		return s.quorum.Finalized()

@@ -140,8 +140,9 @@ func (s *server) warning() string {
 	return space + other
 }
 
-// readinessWarning returns the result of warning or, if that is empty, the first severe fault that clients run into. Such a fault
-// does not fail the readiness check, because a load balancer could then hide the node for good.
+// readinessWarning returns the result of s.warning. If that is empty, it returns the first severe fault that the connection test
+// of package clientpath has found. Such a fault does not fail the readiness check, because a load balancer could then hide the
+// node permanently.
 func (s *server) readinessWarning() string {
 	if ports := s.portsAtBroker(); ports != nil {
 		return cmp.Or(s.warning(), "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))

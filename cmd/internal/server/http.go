@@ -59,7 +59,8 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 	s.serve("http", func() error { return access.Serve(h, limitConnections(socket, s.fileLimits.http)) })
 }
 
-// mayHideNames reports whether Kafka may refuse to show a client some groups or topics.
+// mayHideNames reports whether the brokers may hide some groups or topics from a client, because they may require a login or have
+// ACLs.
 func (s *server) mayHideNames() bool {
 	return s.config.IsSecured() || s.config.AuthorizesIfNeeded() && s.upstream.MayHaveAuthorizer()
 }
@@ -177,8 +178,8 @@ func catchPanics(h http.Handler) http.Handler {
 // because the registry would need half a kilobyte for each series.
 type metricsHandler struct {
 	gatherer prometheus.Gatherer
-	// lag returns the latest lag, or nil if it is not computed yet. On a follower, isLeader is false. The field itself is nil if
-	// lag metrics are off.
+	// lag is nil if lag metrics are off. Otherwise it returns the latest snapshot of the lag, or a nil snapshot if none is
+	// computed yet. On a follower, isLeader is false.
 	lag func(context.Context) (_ *lag.Snapshot, isLeader bool)
 	// topic returns a topic from kcoord's cached view of the cluster's topics, or nil.
 	topic func(name string) *upstream.Topic

@@ -13,9 +13,9 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// watchIsolation keeps checking whether this sidecar is isolated, which means that the quorum works without it. The check runs
-// until the shutdown. /livez reports isolation, but systemd does not ask /livez. So with kcoord's systemd drop-ins, an isolated
-// sidecar exits.
+// watchIsolation checks until the shutdown whether this sidecar is isolated, which means that the quorum works without it. The
+// broker of an isolated sidecar must stop. /livez reports isolation, but systemd does not ask /livez. So if kcoord's systemd
+// drop-ins are installed, an isolated sidecar exits, and systemd then stops the broker.
 func (s *server) watchIsolation() {
 	if s.quorum == nil || !s.isSidecar() {
 		s.isolation.Skip()
@@ -41,7 +41,7 @@ func (s *server) watchIsolation() {
 // standing finds out whether the quorum works without this node. If this node has no leader, it asks the other sidecars whether
 // they have one. It uses their client ports, because the quorum ports may be the problem.
 func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
-	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // a broker that still holds its client ports needs no sidecar
+	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // if the broker still holds all client ports, clients bypass this sidecar, so its isolation does no harm
 		return sidecars.Connected
 	}
 	status := q.replica.Status()
@@ -74,8 +74,9 @@ func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
 }
 
 // neededConfirmations returns how many other voters must report a leader before this node counts as isolated. Normally one is
-// enough. But a voter that cannot pass requests to the leader may still replicate the log, and the quorum may depend on that
-// voter. In that case, the confirming voters must form a majority without this node.
+// enough. But this node may be a voter that still replicates the leader's log, although it cannot pass requests to the leader.
+// The quorum may then depend on this node. So in that case, the other voters that report a leader must form a majority by
+// themselves.
 func neededConfirmations(s quorum.Status) int {
 	if s.HasLeader && s.Role != quorum.Observer {
 		return len(s.Voters)/2 + 1

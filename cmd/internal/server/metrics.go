@@ -134,5 +134,5 @@ func (r registry) MustRegister(all ...prometheus.Collector) {
 type guardedCollector struct{ prometheus.Collector }
 
 func (g guardedCollector) Collect(ch chan<- prometheus.Metric) {
-	_ = panics.Catch(func() { g.Collector.Collect(ch) }) // the scrape must still show the count of panics
+	_ = panics.Catch(func() { g.Collector.Collect(ch) }) // continue the scrape after a panic, so that it still shows the metric that counts panics
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 )
 
-// historyMetrics collects the metrics of the history.
+// historyMetrics collects the metrics about the stored history of groups and transactional ids.
 type historyMetrics func() coordinator.HistoryStats
 
 var (

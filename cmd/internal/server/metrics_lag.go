@@ -103,8 +103,8 @@ func writeFindings(w *bufio.Writer, s *lag.Snapshot) {
 	}
 }
 
-// writeProblems writes the metrics about problems. They count records that are lost or unassigned, and shards and partitions
-// whose lag is unknown or inexact.
+// writeProblems writes the metrics about problems. Some count the records that are lost or in unassigned partitions. The others
+// count the shards and partitions whose lag is unknown or inexact.
 func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	fmt.Fprintf(w, "%s%s %d\n", gaugeDenied.header(), gaugeDenied.name, s.Denied)
 	fmt.Fprintf(w, "%s%s %d\n", gaugeUnread.header(), gaugeUnread.name, s.UnreadShards)
@@ -121,7 +121,7 @@ func writeProblems(w *bufio.Writer, s *lag.Snapshot) {
 	}
 	writeGroups(w, s, gaugeUnknown, func(lines, prefix []byte, g *lag.Group) []byte {
 		reasons := [...]string{"no_commit", "beyond_end", "no_end", "no_age"}
-		if g.IsShare() { // a share group has no start offset until its first acknowledgement
+		if g.IsShare() { // a share group does not commit: it gets its start offset with its first acknowledgement
 			reasons[0] = "no_ack"
 		}
 		for i, n := range [...]int{g.Uncommitted, g.BeyondEnd, g.WithoutEnd, g.WithoutAge} {
@@ -185,8 +185,8 @@ func writeGroups(w *bufio.Writer, s *lag.Snapshot, gauge lagGauge, appendLines f
 	}
 }
 
-// appendTopic closes the value of the previous label, and appends the label topic without its closing quote. Names of existing
-// topics need no escapes.
+// appendTopic appends `",topic="` and the topic's name. The first quote ends the value of the previous label. The caller must add
+// the quote after the name. Names of existing topics need no escapes.
 func appendTopic(line []byte, topic string) []byte {
 	return append(append(line, `",topic="`...), topic...)
 }
@@ -195,7 +195,7 @@ func appendPartition(line []byte, topic string, partition int32) []byte {
 	return appendTopic(strconv.AppendInt(append(line, `",partition="`...), int64(partition), 10), topic)
 }
 
-// appendNumber closes the value of the last label, and ends the line with the sample n.
+// appendNumber ends a metric's line: it appends the closing quote of the last label, the closing brace, and the value n.
 func appendNumber(line []byte, n int64) []byte {
 	return append(strconv.AppendInt(append(line, `"} `...), n, 10), '\n')
 }
@@ -205,8 +205,8 @@ func appendRecords(line []byte, t lag.Total) []byte {
 	return appendNumber(line, records)
 }
 
-// appendSeconds is like appendNumber, for the lag in seconds. It rounds to tenths of a second, which is more precise than the
-// estimate of the lag.
+// appendSeconds is like appendNumber, for the lag in seconds. It rounds to tenths of a second. That is enough, because the lag is
+// only an estimate, and is less precise than that.
 func appendSeconds(line []byte, t lag.Total) []byte {
 	millis, _ := t.Age()
 	tenths := (millis + 50) / 100

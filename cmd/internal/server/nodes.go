@@ -20,8 +20,9 @@ import (
 // nodes passes calls to the coordinator. A single kcoord has one coordinator.Node. A node of a quorum has one for each
 // term in which it leads.
 type nodes struct {
-	// latest is the coordinator of the latest term in which this process has led. It stays set after that term, because a closed
-	// coordinator refuses requests by itself. The admin API uses it only after this process has led.
+	// latest is the coordinator of the latest term in which this process was the leader. It need not be cleared after that term,
+	// because a closed coordinator refuses requests. It is nil until the process first leads, and the admin API does not use it
+	// before then.
 	latest atomic.Pointer[coordinator.Node]
 	open   atomic.Pointer[coordinator.Node] // nil unless this process coordinates
 	marker atomic.Pointer[backup.Marker]    // writes the record that marks a backup to the latest coordinator's log
@@ -55,7 +56,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	node.ConfigureMirror(mirrorConfig(s.current.Mirror)) // do this first, because restored groups are already being compared with the broker
+	node.ConfigureMirror(mirrorConfig(s.current.Mirror)) // do this first: after a restore, the open node is already comparing its groups with their copies at the broker
 	node.Configure(s.current.Group)                      // the settings may have changed meanwhile
 	node.LimitTxns(s.current.Txn.MaxTimeout, s.current.Txn.Expiration)
 	node.ConfigureHistory(s.historyConfig(s.current))
@@ -113,8 +114,8 @@ func (n *nodes) txnStats() coordinator.TxnStats {
 	return coordinator.TxnStats{}
 }
 
-// drainWrites calls DrainWrites on the open coordinator. It does nothing on a follower, because the leader tracks a follower's
-// writes in flight.
+// drainWrites calls DrainWrites on the open coordinator. It does nothing on a follower, because the leader also tracks the
+// transactional writes that pass through followers.
 func (n *nodes) drainWrites(ctx context.Context) (resume func()) {
 	if node := n.open.Load(); node != nil {
 		return node.DrainWrites(ctx)

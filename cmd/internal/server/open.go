@@ -35,7 +35,7 @@ func (s *server) open(ctx context.Context, startBroker BrokerStarter) error {
 	if l.kafka != nil {
 		advertised = s.clientListeners[0].address()
 	}
-	// A stop signal during startup makes the writes that wait for disk space fail. After startup, such writes keep waiting
+	// Writes wait while the disk is full. During startup, a stop signal makes these writes fail. After startup, they keep waiting
 	// despite a signal, because the clients must be drained first.
 	waiting, endWaiting := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, endWaiting)()
@@ -135,12 +135,12 @@ func (s *server) openStorage(ctx context.Context) error {
 }
 
 const (
-	// maxDeferredBytes limits the records that may wait in the log before they are copied to the key table, and so the time to
-	// start after a crash. It is enough for 100,000 groups of ten partitions, even if each commit covers only some of a group's
-	// partitions.
+	// maxDeferredBytes limits the size of the records in the log that are not yet copied to the key table, which holds the latest
+	// record of each key. It thereby limits how long a start takes after a crash. It is enough for 100,000 groups of ten
+	// partitions, even if each commit covers only some of a group's partitions.
 	maxDeferredBytes = 192 << 20
-	// maxReplicaDeferredBytes is lower than maxDeferredBytes, because a new leader must copy the rest of a shard's log to the key
-	// table before it serves the shard.
+	// maxReplicaDeferredBytes replaces maxDeferredBytes in a quorum. It is lower, because a new leader cannot serve a shard until
+	// it has copied the shard's remaining records from the log to the key table.
 	maxReplicaDeferredBytes = 128 << 20
 )
 

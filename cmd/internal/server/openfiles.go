@@ -2,11 +2,11 @@ package server
 
 import "github.com/kcoord/kcoord/internal/net/splice"
 
-// fileLimits divides the process's limit of open files. Clients get most of it, but never the part that the log needs. In all
-// fields but pipes, 0 means no limit.
+// fileLimits divides the process's limit of open files among their uses. Clients get the largest share, but never the files that
+// the coordinator's log needs. 0 means no limit, except in the field pipes.
 type fileLimits struct {
 	sockets int // connections of Kafka clients, and connections to the broker for them
-	pipes   int // pipes that splice long requests and responses; without one, kcoord copies them
+	pipes   int // pipes for splicing long requests and responses; if no pipe is available, kcoord copies the data
 	tables  int // files of the coordinator's log
 	admin   int // connections to the admin API
 	http    int // connections to the HTTP port

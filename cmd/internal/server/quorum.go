@@ -46,7 +46,7 @@ type quorumNode struct {
 	agreesOnAddresses, isLeaving atomic.Bool   // only for gateways
 	workingPorts                 *workingPorts // only for gateways
 	gates                        sync.Map      // only for gateways: brokerPort → *reroute.Gate
-	wakeWatch                    chan struct{} // signals a shutdown, or a change of a gate
+	wakeWatch                    chan struct{} // wakes the method watch when this gateway begins to shut down, or when a reroute.Gate changes
 }
 
 // openQuorumStorage opens the quorum port and the replicated log.
@@ -143,8 +143,8 @@ func (q *quorumNode) serve(a *admin.Server) {
 	q.s.onClose(func(ctx context.Context) error { q.handOver(ctx); return nil })
 }
 
-// toolBrokers returns how the quorum port connects to the brokers to authenticate Kafka's tools. Tools log in as they would on
-// the first listener with SASL, or on the first listener with mutual TLS.
+// toolBrokers returns the dial functions with which the quorum port has the brokers authenticate Kafka's command-line tools. A
+// tool logs in as it would on the first client listener with SASL, or on the first one with mutual TLS.
 func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	b.HostACLs = q.s.upstream.HostACLs
 	for _, l := range slices.Backward(q.s.clientListeners) {
@@ -159,14 +159,14 @@ func (q *quorumNode) toolBrokers() (b controller.Brokers) {
 	return b
 }
 
-// linger is how long a node keeps serving after other nodes have taken over its leadership, or the clients of its brokers.
+// linger is how long a stopping node keeps serving after it has passed its leadership, or a gateway its brokers, to other nodes.
 // Consumers learn of the new leader from their next heartbeat, which most libraries send every three seconds.
 const linger = 4 * time.Second
 
 // handOver passes the leadership to another voter, and gives the clients time to find that voter.
 func (q *quorumNode) handOver(ctx context.Context) {
-	// With coordinator brokers, clients need not move: they connect to the leaders of the internal topics' partitions, whichever
-	// node leads the quorum.
+	// If only some brokers have a sidecar, a new leader of the quorum does not affect clients. They connect to the brokers that
+	// lead the internal topics' partitions, whichever node leads the quorum.
 	mustClientsMove := q.s.isGateway() || (q.replica.Status().Role == quorum.Leader && !q.s.layout.HasDataBrokers())
 	if q.s.isGateway() {
 		q.announceLeaving(ctx)
@@ -205,7 +205,7 @@ func (q *quorumNode) Finalized() upgrade.Finalized {
 	return f
 }
 
-// Change implements kafka.Versions. Only a node that leads or has led gets this call.
+// Change implements kafka.Versions. It is called only on a node that is the leader, or was the leader earlier.
 func (q *quorumNode) Change(ctx context.Context, c upgrade.Change) (*upgrade.Result, error) {
 	return q.s.nodes.Change(ctx, c)
 }

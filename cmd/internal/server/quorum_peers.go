@@ -34,31 +34,31 @@ type info struct {
 	HasBroker bool   `json:"hasBroker"` // the node's broker responds
 
 	Listeners map[string]proxy.Address `json:"listeners"`           // the addresses of all client listeners, by name
-	Retention map[string]string        `json:"retention,omitempty"` // the settings that decide when a leader deletes data
+	Retention map[string]string        `json:"retention,omitempty"` // the settings for how long this node keeps data if it is the leader
 	// Inherited has the settings that a new node copies from the quorum: see quorumsetup.Inherited. briefSettings has replaced
 	// long values with checksums.
 	Inherited map[string]string `json:"inherited,omitempty"`
 	// EarlierBroker is the broker that a sidecar had before it restarted. It is set until the sidecar has identified its broker
 	// again.
 	EarlierBroker *int32 `json:"earlierBroker,omitempty"`
-	// Level is always 2, and only kcoord 0.7.0 reads it. Without this field, a leader of that release could make itself the owner
-	// of the broker's groups.
+	// Level is always 2. It exists for kcoord 0.7.0, the only release that reads it. Without this field, a leader that runs 0.7.0
+	// could take over the groups that the broker coordinates.
 	Level int `json:"level,omitempty"`
 	// Key is the fingerprint of the node's key. Other sidecars recognize the node by this key, and then forward its requests to
 	// their brokers.
 	Key nodekey.Fingerprint `json:"key,omitempty"`
 	// Silent lists the node ids of the voters that do not answer this node. Only a leader fills it.
 	Silent []int32 `json:"silent"`
-	// HasDataBrokers means that this node has found a live broker without a sidecar. If the leader sets it, the followers relay
-	// requests for the coordinator to the leader.
+	// HasDataBrokers means that this node has found a live broker without a sidecar. If this field is true in the leader's info,
+	// the followers relay their clients' coordinator requests to the leader.
 	HasDataBrokers bool `json:"hasDataBrokers,omitempty"`
 	// Ports has a gateway's addresses by listener and broker. It is nil if their host is unknown.
 	Ports map[string]map[int32]proxy.Address `json:"ports,omitempty"`
 	// ClosedPorts lists the ports that were removed from Ports. A node that is cut off from the quorum still probes these ports,
 	// because it has no other way to learn that they have opened again.
 	ClosedPorts map[string]map[int32]proxy.Address `json:"closedPorts,omitempty"`
-	// Claims lists the entries of Ports that all gateways must keep giving to clients, until the producers at these ports are
-	// drained: see package reroute.
+	// Claims lists the entries of Ports where producers may still have requests in flight. All gateways must keep giving these
+	// addresses to clients until the producers are drained: see package reroute.
 	Claims map[string]map[int32]proxy.Address `json:"claims,omitempty"`
 	// Missed lists the running brokers that this node cannot reach.
 	Missed []int32 `json:"missed"`
@@ -339,17 +339,17 @@ func majorityHeardAt(voters []quorum.Progress) time.Time {
 	return latestFirst[len(voters)/2].LastFetch
 }
 
-// reachOf returns the quorum.Reach of each voter, which affects the choice of the leader. It matters for two reasons. A leader
-// cannot end transactions at a broker that it cannot reach. And many clients cannot find a sidecar whose broker is missing in
-// Metadata.
+// reachOf returns the quorum.Reach of each voter: which brokers the voter can use, and whether clients can find it. Both affect
+// the choice of the leader. A leader cannot end transactions at a broker that it cannot reach. And many clients cannot find a
+// sidecar whose broker is missing in Metadata.
 //
 // The argument staying is set only while this node's broker stops. It lists the brokers that keep running.
 func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	byNode, own := map[int32]quorum.Reach{}, infoOf(s.Self)
 	for _, m := range slices.Concat(s.Voters, []quorum.Member{s.Self}) { // Self is newer than its entry in Voters
 		i := infoOf(m)
-		// A sidecar that is cut off from the network still reaches its own broker. That must not make it look like a better
-		// leader. So if this node cannot reach a sidecar's broker, count that broker as missed by the sidecar too.
+		// A sidecar that is cut off from the network still reaches its own broker. That must not make the sidecar look like a
+		// better leader. So if this node cannot reach that broker, add the broker to the sidecar's Missed list too.
 		if i.Missed != nil && slices.Contains(own.Missed, i.Broker) && !slices.Contains(i.Missed, i.Broker) {
 			i.Missed = append(i.Missed, i.Broker)
 		}
@@ -361,9 +361,9 @@ func reachOf(s quorum.Status, staying []int32) map[int32]quorum.Reach {
 	return byNode
 }
 
-// checkCluster returns an error if this node's broker belongs to the wrong cluster. If the node became the leader, it would send
-// markers to that cluster. The right cluster is the one that most voters use. The leader's cluster only breaks a tie: otherwise
-// one misconfigured node that wins an election would stop all others.
+// checkCluster returns an error if this node's broker belongs to the wrong Kafka cluster. As the leader, this node would send
+// transaction markers to the wrong cluster. The right cluster is the one that most voters use. The current leader's cluster
+// decides only in a tie. If it always decided, one misconfigured node that wins an election would stop all other nodes.
 func checkCluster(own string, s quorum.Status) error {
 	if own == "" || !s.HasLeader {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/kcoord/kcoord/storage/quorum"
 )
 
-// A gateway that is cut off from its quorum must send its clients to other gateways. If it named its own ports for all brokers,
-// the clients would have all their connections at this gateway, and would never find the coordinator.
+// A gateway that is cut off from its quorum must send its clients to other gateways. If it advertised its own ports for all
+// brokers, the clients would connect only to this gateway, and would never find the coordinator.
 
 const (
 	probeInterval = time.Second
@@ -78,8 +78,9 @@ func (q *quorumNode) gatewaysToProbe() (gateways []otherGateway) {
 	return gateways
 }
 
-// workingPorts tracks which brokers' ports at other gateways work while this gateway has no leader. A port works if its gateway
-// reports a leader, or if probePort still waits for that gateway's election.
+// workingPorts tracks the ports that other gateways have opened for brokers, while this gateway has no leader. A port counts as
+// working once its gateway reports a leader. If that gateway loses its leader, the port still counts as working for as long as an
+// election takes.
 type workingPorts struct {
 	probe        probeFunc
 	electionWait time.Duration
@@ -126,9 +127,9 @@ func (w *workingPorts) startUnlessPending(nodeOrAddress any, probe func()) {
 	})
 }
 
-// probeGateway probes the ports that another gateway has opened for brokers. It probes each of them, because a gateway closes the
-// port of a broker that it cannot reach. To save connections while none of these ports works, it first waits until a bootstrap
-// port of that gateway reports a leader.
+// probeGateway probes the ports that another gateway has opened for brokers. Each port needs its own probe, because a gateway
+// closes the port of a broker that it cannot reach. If none of these ports works, probeGateway saves connections: it skips them
+// unless a bootstrap port of that gateway reports a leader.
 func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	hasWorkingPort := slices.ContainsFunc(g.brokerPorts, func(p peerPort) bool { return w.has(p.address) })
 	if !hasWorkingPort && !reportsLeader(ctx, w.probe, g.bootstrapPorts) {
@@ -139,9 +140,9 @@ func (w *workingPorts) probeGateway(ctx context.Context, g otherGateway) {
 	}
 }
 
-// probePort tests a port. If a working port reports no leader, it still counts as working for as long as an election takes. This
-// holds even if another gateway reports a leader, because the nodes notice an election at different times. A failed probe drops
-// the port.
+// probePort tests a port of another gateway. If the port has worked and now reports no leader, it still counts as working for as
+// long as an election takes. This holds even if a third gateway reports a leader, because the nodes notice an election at
+// different times. After a failed probe, the port no longer counts as working.
 func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
 	answer := w.probe(ctx, p)
 	deadline := time.Now().Add(w.electionWait)
@@ -158,8 +159,8 @@ func (w *workingPorts) probePort(ctx context.Context, p peerPort) {
 	}
 }
 
-// votersToRoute returns the voters, each with only those of its ports that currently pass the probes. It includes the voters that
-// had stopped responding to the last leader, because they may have returned.
+// votersToRoute returns the voters. In each voter's Ports, it keeps only the ports that currently pass the probes. It includes
+// the voters that had stopped responding to the last leader, because they may be running again.
 func (w *workingPorts) votersToRoute(s quorum.Status) (voters []info) {
 	for _, v := range s.Voters {
 		i := info{Ports: infoOf(v).allPorts()}

@@ -34,7 +34,7 @@ type roles struct {
 	leading, following atomic.Pointer[role]
 	none               role
 	hasBegun           atomic.Bool                   // this process has had a role
-	began              atomic.Pointer[chan struct{}] // closed when the next role begins
+	began              atomic.Pointer[chan struct{}] // closed when this node next becomes the leader or a follower
 	ended              atomic.Pointer[time.Time]     // when the latest role ended, or the process started
 	sessionsFrom       atomic.Pointer[time.Time]     // see silentLeaderGrace
 }
@@ -88,8 +88,8 @@ func (r *roles) route(ctx context.Context) (admin.Route, bool) {
 func (q *quorumNode) Role() *kafka.Role { return &q.roles.current().kafka }
 
 // maxElection is how long FindCoordinator waits for the next leader. An election in a busy quorum can take longer. But the wait
-// must be short, because it also delays the requests for the brokers while the quorum has no majority. electionWait includes this
-// time too.
+// must be short: while the quorum has no majority, a waiting FindCoordinator also delays requests that are meant for the brokers.
+// maxElection is also a part of electionWait.
 const maxElection = 2 * time.Second
 
 // AwaitLeader implements kafka.Quorum.
@@ -128,8 +128,8 @@ func (q *quorumNode) lead(_ storage.Term, log *raftlog.Term) (stop func(), err e
 }
 
 // drain prepares a transfer of the leadership by waiting for the transactional writes in flight. If this node has only just
-// become the leader, drain first waits until its coordinator is open, because that coordinator has the result of the previous
-// leader's drain.
+// become the leader, drain first waits until the coordinator is open. That coordinator knows which writes were answered when the
+// previous leader drained.
 func (q *quorumNode) drain(ctx context.Context) (resume func()) {
 	q.roles.await(ctx, func(r *role) bool { return r.node != nil })
 	return q.s.nodes.drainWrites(ctx)
@@ -165,7 +165,7 @@ func (q *quorumNode) serveFollower(nc net.Conn) {
 	}.Serve(r.admin.Term, nc)
 }
 
-// followLeaders keeps a session with each leader, until ctx ends.
+// followLeaders connects this node as a follower to the current leader, and reconnects after each election, until ctx ends.
 func (q *quorumNode) followLeaders(ctx context.Context) {
 	for ctx.Err() == nil {
 		address, term := q.leaderToFollow()
@@ -202,12 +202,12 @@ func (q *quorumNode) leaderToFollow() (string, storage.Term) {
 const (
 	// sessionBackoff is how long a follower waits before it reconnects to the same leader.
 	sessionBackoff = 50 * time.Millisecond
-	// forwardGrace is how long forwarded admin calls may outlast their term. A call that transfers the leadership is answered
-	// only after the term has ended.
+	// forwardGrace is how long admin calls that followers have forwarded to the leader may keep running after that leader's term
+	// has ended. A call that transfers the leadership needs this time, because it is answered only after the end of the term.
 	forwardGrace = 3 * time.Second
-	// silentLeaderGrace is extra time for the first sessions of group members under a new leader. It applies if the old leader
-	// went silent without closing its connections, because the members may still be waiting for that leader. Kafka gives members
-	// the same time: it replaces a silent broker only after broker.session.timeout.ms.
+	// silentLeaderGrace extends the first session timeout of group members after the quorum has elected a new leader. It applies
+	// if the old leader went silent without closing its connections, because the members may still be waiting for that leader.
+	// Kafka gives members the same time: it replaces a silent broker only after broker.session.timeout.ms.
 	silentLeaderGrace = 9 * time.Second
 )
 

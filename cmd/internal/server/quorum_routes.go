@@ -39,8 +39,8 @@ func (q *quorumNode) ownPorts() map[string]map[int32]proxy.Address {
 	return ports
 }
 
-// AgreesOnAddresses implements kafka.Quorum. It reports whether all voters take part in dividing the brokers, and so give clients
-// the same addresses.
+// AgreesOnAddresses implements kafka.Quorum. It reports whether the voters divide the brokers among themselves, so that every
+// gateway gives clients the same address for a broker. That requires all voters to publish their ports.
 func (q *quorumNode) AgreesOnAddresses() bool { return q.agreesOnAddresses.Load() }
 
 // rosterAge tracks for how long this node's list of voters may have been out of date.
@@ -64,9 +64,9 @@ func (q *quorumNode) electionWait() time.Duration {
 	return 2*q.s.config.Quorum.FetchTimeout + maxElection
 }
 
-// updateRoutes decides which gateway's address clients get for each broker. If the quorum has no leader, it keeps the routes for
-// as long as an election takes. After that, this node's list of voters may be out of date. It then uses another gateway's port
-// only if workingPorts has found that the port works. Each remaining broker gets this gateway's own port.
+// updateRoutes decides which gateway's address clients get for each broker. If the quorum has no leader, the routes stay
+// unchanged for as long as an election takes. After that, this node's list of voters may be out of date. So a broker then gets
+// another gateway's port only if a probe has shown that the port works. Each remaining broker gets this gateway's own port.
 func (q *quorumNode) updateRoutes(roster *rosterAge, own info) {
 	if !q.s.isGateway() {
 		return
@@ -75,7 +75,7 @@ func (q *quorumNode) updateRoutes(roster *rosterAge, own info) {
 	voters, agrees := votersToRoute(s)
 	switch age := roster.update(s, time.Now()); {
 	case age >= q.electionWait():
-		if agrees { // otherwise each gateway names only its own ports
+		if agrees { // false if a voter publishes no ports; each gateway then gives clients only its own ports
 			voters = q.workingPorts.votersToRoute(s)
 		}
 	case age > 0:
@@ -125,8 +125,8 @@ func gateState(own, assigned, named proxy.Address) reroute.State {
 	return reroute.Moved
 }
 
-// claims returns the ports of this gateway that must stay their brokers' advertised addresses until their producers are drained:
-// see reroute.Gate.IsClaimed.
+// claims returns the ports of this gateway whose producers are not drained yet. Until they are, clients must keep getting each of
+// these ports as the address of its broker: see reroute.Gate.IsClaimed.
 func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string]map[int32]proxy.Address {
 	claims := map[string]map[int32]proxy.Address{}
 	for listener, open := range ports {
@@ -139,8 +139,9 @@ func (q *quorumNode) claims(ports map[string]map[int32]proxy.Address) map[string
 	return claims
 }
 
-// withClaims returns the address that clients get for each broker. Normally that is the assigned address. But a broker keeps its
-// address at its previous gateway while that gateway lists it in Claims, to drain the producers there.
+// withClaims returns the address that clients get for each broker. Normally that is the address in the argument assigned. But a
+// broker's previous gateway may still be draining its producers, and then lists the broker in its Claims. Until that ends,
+// clients get the previous gateway's address.
 func withClaims(assigned map[int32]proxy.Address, voters []info, listener string) map[int32]proxy.Address {
 	named := maps.Clone(assigned)
 	for _, v := range voters {
@@ -212,8 +213,8 @@ func (q *quorumNode) announceLeaving(ctx context.Context) {
 	}
 }
 
-// hasLeft reports whether this node can stop. The quorum's list of members must show that it is stopping, and its Claims must no
-// longer delay the move of any broker to another gateway.
+// hasLeft reports whether this gateway can stop. The quorum's list of members must show that the gateway is stopping. And no
+// broker may still be waiting for this gateway to drain its producers (see info.Claims) before it moves to another gateway.
 func hasLeft(s quorum.Status) bool {
 	i := slices.IndexFunc(s.Voters, func(v quorum.Member) bool { return v.Node == s.Self.Node })
 	if i < 0 {

@@ -75,7 +75,7 @@ type server struct {
 	instance      string                  // identifies this kcoord to its commands: a random id, or in a quorum an id that all nodes share
 	listening     atomic.Bool             // true while kcoord accepts Kafka clients
 	closers       []func(context.Context) error
-	coreClosers   int // the number of leading entries in closers that close storage, the broker and the coordinator
+	coreClosers   int // closers[:coreClosers] close storage, the broker and the coordinator
 
 	isScopeNoted atomic.Bool               // see noteFeaturesScope
 	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem

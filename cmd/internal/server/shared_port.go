@@ -28,8 +28,8 @@ type sharedPort struct {
 	*account.SharedPort
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
 
-	// cleared is the socket on which the broker listens after its move to loopback. It is set once kcoord has checked that it may
-	// open the broker's former port to clients. A restarted broker has a new socket, which needs a new check.
+	// cleared is the broker's socket on loopback. It is set once clearPort has checked the broker's settings, and allows kcoord
+	// to open the broker's former port to clients. A restarted broker has a new socket, which needs a new check.
 	cleared atomic.Pointer[localuser.Socket]
 
 	// Only inspect uses these fields.
@@ -130,7 +130,7 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 	hadPort, fileMistake := l.hasPort(), s.clearPort(l)
 	before, now := l.finding(), l.shared.Inspect(ctx)
 	now.Mistake = cmp.Or(now.Mistake, fileMistake)
-	if hadPort || l.hasPort() { // the socket on the port is kcoord's own, but looks like the broker's if both run as the same user
+	if hadPort || l.hasPort() { // kcoord itself holds the port; Inspect mistakes kcoord's socket for the broker's if both run as the same user
 		now.BrokerHasPort = false
 	}
 	l.shared.latest.Store(&now)
@@ -152,7 +152,7 @@ func (s *server) clearPort(l *clientListener) error {
 		return p.limitMistake
 	}
 	file, err := s.config.ReadBrokersFile()
-	if err != nil && l.TLS != nil { // the unreadable file may now require client certificates
+	if err != nil && l.TLS != nil { // keep the port closed, because the broker's settings may have changed to require client certificates
 		p.cleared.Store(nil)
 		return fmt.Errorf("listener %s cannot read the broker's TLS settings, so its port stays closed: %w", l.Name, err)
 	} else if err == nil {
@@ -162,7 +162,7 @@ func (s *server) clearPort(l *clientListener) error {
 	case stricter != nil && !l.config.Upstream.Protocol.HasTLS():
 		p.cleared.Store(nil)
 		return fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", stricter)
-	case err != nil && l.config.SSL.ChecksClients(): // the old trust store may admit clients that the broker now refuses
+	case err != nil && l.config.SSL.ChecksClients(): // keep the port closed: kcoord's old trust store may admit clients that the broker now refuses
 		return fmt.Errorf("listener %s cannot follow the broker's file, so its port stays closed: %w", l.Name, err)
 	case err != nil:
 		p.cleared.Store(&socket)

@@ -72,7 +72,7 @@ func (q *quorumNode) LeaderSeesDataBrokers() bool {
 // sidecar.takes.port, the broker may have a listener that only kcoord's own account uses. The result leaves out that listener.
 func (s *server) unservedListeners(f *sidecars.Facts) []string {
 	c, _ := s.upstream.Cluster()
-	if !f.HasSidecar(c.NodeID) { // the status reports the missing sidecar instead
+	if !f.HasSidecar(c.NodeID) { // kcoord status reports that the broker has no sidecar, so do not also list each listener
 		return nil
 	}
 	addresses := f.Sidecars[c.NodeID]

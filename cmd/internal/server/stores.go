@@ -15,7 +15,7 @@ const reloadInterval = 2 * time.Second
 type watchedFiles struct {
 	setting    string
 	reload     func() (changed bool, err error)
-	afterError string // describes the state after a failed reload
+	afterError string // the part of the error message that says what stays in effect after a failed reload
 	lastErr    string // the latest error, kept so that it is logged only once
 }
 

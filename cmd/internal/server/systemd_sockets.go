@@ -59,9 +59,9 @@ func mayBeBrokerPort(c config.Config, socket *net.TCPAddr) bool {
 	})
 }
 
-// refuseUnknownBrokers makes the gateway's ports that systemd holds refuse connections until their brokers appear. It first waits
-// for the list of brokers, so that it does not refuse the clients of live brokers, which have been waiting at their ports during
-// the restart.
+// refuseUnknownBrokers handles the gateway ports that systemd has opened for brokers that kcoord does not know. It makes each of
+// them refuse connections until its broker appears. It first waits for the list of brokers. Otherwise it would also refuse the
+// clients of live brokers, who have been waiting while kcoord restarted.
 func (s *server) refuseUnknownBrokers(ctx context.Context) {
 	select {
 	case <-s.upstream.Ready():

@@ -25,7 +25,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	}
 	o.HasNoClients, o.WatchAuthorizer = s.config.WatchesOnly, s.config.AuthorizesIfNeeded()
 	o.WatchHostACLs = (o.WatchAuthorizer || s.config.Authorize) && !s.config.WatchesOnly && !s.isEmbedded
-	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // so that groups work even if the broker is down when kcoord starts
+	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // the previous run's answer lets groups work even if the broker is down when kcoord starts
 	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
 	o.HadHostACLs = datafolder.HadHostACLs(s.config.Data)
 	o.OnHostACLs = func(areAny bool) error { return datafolder.RememberHostACLs(s.config.Data, areAny) }
@@ -41,7 +41,7 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 		})
 	}
 	o.OnConnect = func() {
-		s.brokerSettings.Wake()                       // the broker may have restarted
+		s.brokerSettings.Wake()                       // reread the broker's settings, because it may have restarted
 		if node := s.nodes.open.Load(); node != nil { // a coordinator that is not open yet gets its producer ids when it opens
 			node.RenewProducerIDs()
 		}
@@ -109,8 +109,9 @@ func (s *server) retireProducers(reason string) error {
 	return node.RetireProducers(reason)
 }
 
-// deleteOffsets deletes the offsets of deleted topics in all groups. Followers leave this to the leader, and a deposed
-// leader does not try again in a later term: by then the offsets may belong to a new topic of the same name.
+// deleteOffsets deletes the offsets of deleted topics in all groups. Followers leave this to the leader. If the leader loses its
+// leadership meanwhile, it does not retry when it is elected again. By then the offsets may belong to a new topic of the same
+// name.
 func (s *server) deleteOffsets(topics map[string][16]byte) error {
 	node := s.nodes.open.Load()
 	if node == nil {
@@ -157,7 +158,7 @@ func (s *server) logUpstream(ctx context.Context) {
 	}
 	if c, ok := s.upstream.Cluster(); ok {
 		at := s.config.Upstream
-		if l := s.config.Account.Shared; l != nil { // the broker may not listen on loopback yet, so log the clients' address
+		if l := s.config.Account.Shared; l != nil { // log the address that clients use, because the broker may not have moved to its upstream address on loopback yet
 			at = cmp.Or(l.Advertise, l.Listen)
 		}
 		s.log.Info().Str("cluster", c.ID).Int32("node", c.NodeID).Msgf("the broker at %s responds", at)

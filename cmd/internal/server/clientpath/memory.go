@@ -11,14 +11,15 @@ import (
 // would keep growing, because addresses can change with each start.
 const maxRemembered = 4096
 
-// memory records when each step of the connection test last worked. The time is zero if that was before this process started.
+// memory records when each step of the connection test last worked. The time is zero for a step that has worked only in an
+// earlier process.
 type memory struct {
 	workedAt map[stepID]time.Time
-	hasNews  bool // a step has worked for the first time, and is not stored yet
+	hasNews  bool // workedAt has new entries that are not saved yet
 }
 
-// ids returns the step's own id. If the step connects to an address, ids also returns a second id, which all steps to that
-// address share.
+// ids returns the ids under which a step of the connection test is tracked. The first is s itself. If the step connects to an
+// address, there is a second id, which all steps to that address share.
 func (s stepID) ids() []stepID {
 	if s.address == "" || s.address == inMetadata {
 		return []stepID{s}
@@ -33,7 +34,7 @@ func (m *memory) note(s stepID, now time.Time) {
 	}
 }
 
-// lastWorked returns the latest time at which a step with one of these ids has succeeded.
+// lastWorked returns the latest time at which a step of the connection test with one of these ids has succeeded.
 func (m *memory) lastWorked(ids ...stepID) (last time.Time, hasWorked bool) {
 	for _, id := range ids {
 		at, isKnown := m.workedAt[id]
@@ -50,7 +51,7 @@ func (m *memory) knows(id stepID) bool {
 	return isKnown
 }
 
-// lines returns one line for each step, the most recent first.
+// lines returns the remembered steps of the connection test, one per line. The step with the latest success comes first.
 func (m *memory) lines() (lines []string) {
 	ids := slices.SortedFunc(maps.Keys(m.workedAt), func(a, b stepID) int { return m.workedAt[b].Compare(m.workedAt[a]) })
 	for _, id := range ids[:min(len(ids), maxRemembered)] {

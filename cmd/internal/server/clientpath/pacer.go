@@ -15,8 +15,8 @@ const (
 	maxPause       = 10 * time.Minute
 )
 
-// pacer slows down the attempts to reach addresses that accept connections, but have never answered. Such a server probably
-// refuses kcoord's certificate or account, and logs each attempt.
+// pacer slows down the attempts to reach an address that accepts connections, but has never answered. The server at that address
+// probably refuses kcoord's certificate or account, and logs each attempt.
 type pacer struct{ byAddress sync.Map }
 
 // pace is the state of one address. Only one attempt runs at a time.

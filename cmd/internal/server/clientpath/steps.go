@@ -50,26 +50,27 @@ type Listener struct {
 	Identify func(ctx context.Context, address string) (upstream.Responder, *x509.Certificate, error)
 }
 
-// stepID identifies a step from one round to the next.
+// stepID identifies a step of the connection test, such as the connection to one address. It stays the same when the test is
+// repeated.
 type stepID struct {
 	goal    string // what the client wants to reach, such as "node 2 on listener A"
 	address string // empty for the connection to this node's own socket
 }
 
-// inMetadata is a placeholder for the address of a step that opens no connection. Such a step only checks whether the Metadata or
-// FindCoordinator response lists an address.
+// inMetadata stands in for the address if a step of the connection test opens no connection. Such a step only checks whether the
+// Metadata or FindCoordinator response lists an address.
 const inMetadata = "metadata"
 
 // step is the outcome of one step of the test, such as the connection to one address, in one round.
 type step struct {
 	stepID
-	isOwn    bool // clients need this step to find this node
-	isNeeded bool // clients need this step now
-	// isLearning means that a success of this step is recorded, but a failure is ignored. A sidecar that does not lead runs such
-	// steps, so that it already knows which addresses can work if it becomes the leader.
+	isOwn    bool // the step tests an address at which clients should find this node
+	isNeeded bool // a failure affects clients now, and not only if this node becomes the leader
+	// isLearning means that a success of this step is recorded, but a failure is ignored. A sidecar that does not lead may test
+	// the addresses of other brokers in this way. If it becomes the leader, it then already knows which addresses can work.
 	isLearning bool
 
-	failure        string // empty if it has worked
+	failure        string // why the step has failed; empty after a success
 	isWrong        bool   // there was an answer, and it was wrong
 	isBypass       bool
 	isUnanswered   bool
@@ -90,10 +91,10 @@ type target struct {
 type entrance struct {
 	Listener
 	pacer  pacer
-	memory *memory // does not change during a round
+	memory *memory // does not change while try runs
 }
 
-// try runs one round of the test at this listener, and returns the outcome of each step.
+// try runs the connection test once at this listener, and returns the outcome of each step.
 func (e *entrance) try(ctx context.Context, v View, learns bool) []step {
 	var metadata *kmsg.MetadataResponse
 	var found *kmsg.FindCoordinatorResponse
@@ -102,7 +103,7 @@ func (e *entrance) try(ctx context.Context, v View, learns bool) []step {
 		return err
 	})
 	steps := []step{e.entering(v, err)}
-	if err != nil && e.pacer.hasWorked("") { // the other steps would fail for the same reason
+	if err != nil && e.pacer.hasWorked("") { // this node's own socket used to work and now fails, so the remaining tests would fail for the same reason
 		return steps
 	}
 	var targets []target
@@ -140,8 +141,8 @@ func (e *entrance) toSelf(v View, source, address string) target {
 	return target{step: step{stepID: e.stepTo(nodeName(v.Node), address), isOwn: true, isNeeded: isNeeded}, source: source, node: v.Node}
 }
 
-// toOwnBroker returns the targets that test the address which Metadata lists for a sidecar's own broker. Many clients look up the
-// coordinator's address by that broker's id.
+// toOwnBroker returns the targets for a sidecar's own broker. They test the address that Metadata lists for that broker, because
+// many clients look up the coordinator's address by that broker's id.
 func (e *entrance) toOwnBroker(v View, brokers map[int32]string) []target {
 	if v.IsGateway {
 		return nil
@@ -187,7 +188,7 @@ func (e *entrance) toCoordinator(v View, brokers map[int32]string, found *kmsg.F
 }
 
 // toBrokers returns the addresses of all brokers that clients reach through kcoord. If each broker has a sidecar, there can be
-// many addresses. So a sidecar that does not lead tests another broker's address only until it has worked once.
+// many addresses. In that case a follower stops testing another broker's address once that address has worked.
 func (e *entrance) toBrokers(v View, brokers map[int32]string, learns bool) (targets []target) {
 	isLearning := !v.IsGateway && !v.HasDataBrokers && !v.leads()
 	for _, id := range slices.Sorted(maps.Keys(brokers)) {

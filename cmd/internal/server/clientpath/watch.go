@@ -16,11 +16,12 @@ const (
 	interval = 5 * time.Second
 	// viewInterval is how often a node checks whether its View has changed. A change starts a round of connection tests at once.
 	viewInterval = 100 * time.Millisecond
-	// followUp is the shorter pause before the next connection test, after a change of the View has triggered one. Other nodes
-	// may notice the change later, so the first result may be outdated soon.
+	// followUp replaces interval as the pause after a connection test that was triggered by a change of the View. It is shorter,
+	// because other nodes may notice the change later, so the result may soon be outdated. It also applies while Result.Unknown
+	// is set.
 	followUp = time.Second
-	// learnInterval is how often a follower tries the addresses that it would have to test as the leader. It stops once they have
-	// worked. If it becomes the leader, it then knows that these addresses can work.
+	// learnInterval is how often a follower tries the addresses that it would have to test as the leader. The follower stops
+	// trying an address once it has worked. If the follower becomes the leader, it then knows that the address can work.
 	learnInterval = time.Minute
 	// Patience is how long a step of the connection test may keep failing before it counts as a fault, if it has worked before.
 	// It allows for the nine seconds that Kafka needs to replace a dead broker.
@@ -38,28 +39,29 @@ const (
 	Lost       Verdict = "lost"
 )
 
-// Fault is a step that fails for clients.
+// Fault is a failed step of the connection test, which shows that clients cannot reach a node or a broker, or that they bypass
+// kcoord.
 type Fault struct {
 	Text         string // a sentence without its period
-	IsSevere     bool   // clients need the step now; if false, they would need it only if this node became the leader
+	IsSevere     bool   // the fault affects clients now; if false, it would affect them only if this node became the leader
 	IsUnanswered bool   // a connection has got no answer at all
 	IsBypass     bool   // the address leads directly to a broker
 }
 
-// Result is the result of a round.
+// Result is the result of one run of the connection test.
 type Result struct {
 	Faults      []Fault
 	NotVerified []string // one sentence for each unverified step, without its final period
 	Own         Verdict
-	// Unknown describes a step that worked earlier and fails now, if the node cannot tell how long it has been failing. It is
-	// empty if there is no such step.
+	// Unknown describes a step of the connection test that worked earlier and has been failing for an unknown time. It is empty
+	// if there is no such step.
 	Unknown string
 }
 
 // Watch keeps the latest Result. The zero value has none.
 type Watch struct {
 	latest    atomic.Pointer[Result]
-	hasMemory atomic.Bool // a step has worked at some time
+	hasMemory atomic.Bool // some step of the connection test has worked, in this process or an earlier one
 
 	// Only the goroutine of Run uses these fields.
 	memory       memory
@@ -74,7 +76,7 @@ func (w *Watch) Remember(stored []string, store func(lines []string) error) {
 	w.hasMemory.Store(len(w.memory.workedAt) > 0)
 }
 
-// Latest returns the latest result. It is empty before the first round, and while the node has no broker.
+// Latest returns the latest result. It is empty until the first connection test has finished, and while the node has no broker.
 func (w *Watch) Latest() Result {
 	if r := w.latest.Load(); r != nil {
 		return *r
@@ -122,9 +124,9 @@ func (w *Watch) Run(ctx context.Context, listeners []Listener, view func() (View
 		if !hasChanged && time.Now().Before(nextAt) {
 			continue
 		}
-		learns := !hasChanged && w.latest.Load() != nil && !time.Now().Before(learnAt) // learning steps must not delay the first result, or the result after a change
+		learns := !hasChanged && w.latest.Load() != nil && !time.Now().Before(learnAt) // learns adds tests of addresses that only a leader needs; they must not delay the first result, or the result after a change of the View
 		steps := tryAll(ctx, entrances, v, learns)
-		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // discard the round: it may mix answers from before and after the change
+		if after, stillHasBroker := view(); !stillHasBroker || after.Leader != v.Leader { // discard the results: they may mix answers from before and after the change of leader, or the loss of the broker
 			continue
 		}
 		r := w.judge(steps, time.Now())
@@ -177,7 +179,7 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 			continue
 		}
 		ids, since := []stepID{s.stepID}, now
-		if s.isUnanswered { // also track the failure by address, because an election changes a step's goal
+		if s.isUnanswered { // also track the failure by address alone, because s.goal may name the leader, which changes with an election
 			ids = s.ids()
 		}
 		for _, id := range ids {
@@ -192,11 +194,11 @@ func (w *Watch) judge(steps []step, now time.Time) *Result {
 		r.addFailure(s, hasWorked, last, since, now)
 	}
 	w.failingSince = failingSince
-	r.Own = cmp.Or(r.Own, w.Latest().Own) // if untested, keep the verdict: a listener at its connection limit is no reason for a handover
+	r.Own = cmp.Or(r.Own, w.Latest().Own) // if this node's addresses were not tested, keep their last verdict: a listener at its connection limit is no reason to change the leader
 	return r
 }
 
-// merge removes duplicate steps, which have the same goal and the same address. It keeps the first of them.
+// merge removes duplicate steps of the connection test, which have the same stepID. It keeps the first of them.
 func merge(steps []step) (merged []step) {
 	for _, s := range steps {
 		if i := slices.IndexFunc(merged, func(other step) bool { return other.stepID == s.stepID }); i >= 0 {
@@ -208,8 +210,8 @@ func merge(steps []step) (merged []step) {
 	return merged
 }
 
-// addFailure adds a step that keeps failing. The argument since is when its failures began. The argument last is when the step
-// last worked, or zero if it has not worked since this process started.
+// addFailure adds a failed step of the connection test to the result. The argument since is when the step began to fail. The
+// argument last is when the step last worked, or zero if it has not worked since this process started.
 func (r *Result) addFailure(s step, hasWorked bool, last, since, now time.Time) {
 	switch {
 	case s.isWrong && last.IsZero(), hasWorked && now.Sub(since) >= Patience:

@@ -53,8 +53,8 @@ func (a Access) Guard(subject string, h http.Handler) http.Handler {
 	})
 }
 
-// GuardMetrics admits only visitors with the role "read" while isSecret returns true. Unlike Guard, it accepts a token from any
-// address, and without TLS. So metrics can be scraped while the admin API listens only on loopback.
+// GuardMetrics requires the role "read" from visitors while isSecret returns true. Unlike Guard, it accepts a token from any
+// address, and without TLS. So a remote scraper works even if the admin API listens only on loopback.
 func (a Access) GuardMetrics(isSecret func() bool, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isSecret() && a.admit(withVisitor(r), r) != nil {
