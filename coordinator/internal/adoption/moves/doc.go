@@ -1,13 +1,15 @@
 // Package moves moves groups and transactional ids between the broker and kcoord, while their clients run. Package owners
-// logs each phase before it runs, and repeats it after a crash or a failover.
+// logs each phase before it runs, and repeats it after a crash or a failover. A move to kcoord is called a take, and a
+// move to the broker a give-back. The mirror is the copy of kcoord's offsets at the broker.
 //
 // # Rules for moves and the mirror
 //
-//   - A move ends no application. It checks kcoord's rights and the new owner's limits before a client notices it
+//   - A move must not make an application fail. It checks kcoord's rights and the new owner's limits before a client notices it
 //     (group_limits.go, group_txn_commits.go). The broker's copy of a group has the type that kcoord's members expect
 //     (package mirror).
 //   - A member's epochs do not repeat. A take keeps them, and the mirror raises the broker's group epoch before a give-back.
-//     It leaves a very large gap, which the broker would need many rebalances to close (maxEpochGap).
+//     If the broker's epoch is very far behind, the mirror does not raise it: the broker would need many rebalances to
+//     repeat an epoch (maxEpochGap).
 //   - The mirror is never ahead of the records that would survive the loss of kcoord (package mirror).
 //   - A give-back deletes kcoord's copy only after it has read back an equal one. Its flush writes by topic id, and never
 //     deletes the broker's group. Nothing expires during a move.
@@ -16,7 +18,8 @@
 //   - A move never relies on one broker, because a broker without a controller still claims to lead (package cluster).
 //   - A missing record proves nothing. A deleted group stays with kcoord until its copy is gone (package mirror), and a
 //     restored name is held until it is compared with the broker (package restored).
-//   - A refused request changes no owner. Only a request that the broker has accepted notes a member or keeps a claim.
+//   - A refused request changes no owner. kcoord records a request's member only if the broker has accepted the request.
+//     If a request has made the broker the owner (ownership.Question.Claim) and is refused, kcoord looks up the owner again.
 //   - A client id proves nothing. Nodes prove themselves to a sidecar with a key (package nodekey).
 //   - kcoord must not be stricter than the broker by accident. So a limit that is not set takes the most generous value of
 //     all brokers, and no default expires anything until they have answered.
@@ -49,10 +52,12 @@
 //
 // # When a transactional id moves
 //
-// A move gives the producer a new producer id, and no error is safe for that: an exactly-once source task of Connect fails
-// after any. But two responses contain a producer id anyway: that to InitProducerId, and that to the EndTxn of transaction
-// version 2. So a command only notes in the log that the id waits for its new owner. When the old owner has accepted
-// such a request, the node delays the response, moves the id, and responds with the producer of the new owner.
+// A move gives the producer a new producer id. kcoord cannot safely announce that with an error, because an exactly-once
+// source task of Connect fails after any error. But the responses to two requests contain a producer id anyway:
+// InitProducerId, and the EndTxn of transaction version 2.
+//
+// So a command only notes in the log that the id waits for its new owner. When the old owner has accepted one of these two
+// requests, the node delays the response, moves the id, and responds with the producer of the new owner.
 //
 // With TxnCommand.Now, an id moves between any two transactions. First it is drained: its open transaction may end, and the
 // next one waits. That changes nothing, so it is not logged. Package txn then leads the former producer to its new
@@ -73,8 +78,8 @@
 //	give-back   init      Initialise the id at the broker, and log the producer id that it issues
 //	            release   Delete the id in kcoord's shard
 //
-// A take that has waited needs no fence, because no client has got the broker's latest epoch. A take can be undone until
-// its check has passed, and a give-back until the release.
+// A take that has waited for the producer's request skips the phase fence, because no client has got the broker's latest
+// epoch. A take can be undone until its check has passed, and a give-back until the release.
 //
 // # Late requests
 //

@@ -1,8 +1,9 @@
 // Package historystore samples the progress of groups, reads the history, and keeps it within its limits.
 //
 // The state machines write each exact event as one record, and never read it. A Keeper does everything else. One goroutine
-// samples and another one walks, and both pause in proportion to their work. They write through history.Put, so each change
-// of a name's history is one step of its shard: after a crash it has happened completely, or not at all.
+// takes samples (snapshots of a group's offsets), and another one cleans up the stored records (see Walks below). Both pause
+// in proportion to their work. They write through history.Put, so each change of a name's history is atomic: after a crash
+// it has happened completely, or not at all.
 //
 // # Terms
 //
@@ -16,9 +17,9 @@
 //
 // # Samples
 //
-// A round takes the groups whose offsets have changed, and appends a sample of each to its record of recent samples. A
-// full record moves to the older samples. A sample has all partitions of its group. Its time is read together with the
-// offsets, under the shard's lock, so it is never earlier than their commits.
+// The keeper periodically finds the groups whose offsets have changed, and appends a sample to each group's record of recent
+// samples. A full record moves to the older samples. A sample has all partitions of its group. Its time is read together
+// with the offsets, under the shard's lock, so it is never earlier than their commits.
 //
 // # Samples of logs
 //
@@ -35,17 +36,17 @@
 // # Wrong dates
 //
 // Entries keep the date with which they were written. Package calendar says when they are certainly old enough to expire or
-// to be thinned. A sample can thus sort after a reset that has outdated it. Plans check for that: see restore.Clock.
+// to be thinned. A sample can thus sort after a reset that has outdated it. Restore plans check for that: see restore.Clock.
 // Jumps of the clock and long stops do not count towards the retention time, so entries can stay up to twice as long.
 //
 // # Records that belong to no group
 //
-// The first shard also has the times during which the history was off, and the internal topics of Streams applications. Plans
-// need both. Walks do not read or count these records.
+// The first shard also has the times during which the history was off, and the internal topics of Streams applications.
+// Restore plans need both. Walks do not read or count these records.
 //
 // # What is never lost alone
 //
 // A restore takes the last known position before a time. If a reset were missing but an older position were not, the
 // restore could skip records. So whenever a major event is dropped or left out of a read, so are all older positions of
-// its name. Events that only move offsets forward are minor, unless they look like a tool's.
+// its name. Events that only move offsets forward are minor, unless they seem to come from a tool.
 package historystore
