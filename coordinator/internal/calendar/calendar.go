@@ -42,7 +42,7 @@ const (
 // later jump shifts that date. All fields are in milliseconds.
 type jump struct {
 	at, by int64
-	stop   int64 // the part of by that may be downtime, and not a change of the clock
+	stop   int64 // how much of the jump may be downtime, and not a change of the clock
 }
 
 // clocks is the state of the calendar between two jumps of the wall clock. It is immutable.
@@ -123,13 +123,14 @@ func Open(o Options) (*Calendar, error) {
 func (c *Calendar) Run(ctx context.Context) {
 	for wait.Sleep(ctx, storeInterval) == nil {
 		if c.store() != nil && c.reopen() == nil {
-			_ = c.store() // the shards log the failures of the backend
+			_ = c.store() // no need to log an error: the shards use the same storage backend, and log its failures
 		}
 	}
 	_ = c.store()
 }
 
-// Now is like time.Now. After a jump, it first appends the jump to the log, ahead of all records with the new date.
+// Now is like time.Now. If the wall clock has jumped, Now appends the jump to the log before it returns. So the jump precedes all
+// records that carry the new date.
 func (c *Calendar) Now() time.Time {
 	now, _ := c.read()
 	return now

@@ -21,8 +21,8 @@ type CommitLog interface {
 	Latest(ctx context.Context, group string) (commitlog.Commit, error)
 }
 
-// unexplained is the error for offsets at the broker that the mirror does not recognize. It applies until the mirror has read the
-// broker's log to find their cause.
+// unexplained is the error for offsets at the broker that the mirror does not recognize. The mirror returns this error while it
+// is still trying to find their cause in the broker's log.
 type unexplained struct {
 	since time.Time
 	cause error
@@ -32,7 +32,8 @@ func (u unexplained) Error() string {
 	return "the broker has other offsets than the mirror wrote, and kcoord is still looking for the reason: " + u.cause.Error()
 }
 
-// isReadingLog reports whether the round has ended before it could read the broker's __consumer_offsets to the end.
+// isReadingLog reports whether this attempt to mirror a group ended while the mirror was still reading the broker's
+// __consumer_offsets.
 func (r *round) isReadingLog() bool {
 	u, _ := errors.AsType[unexplained](r.err)
 	return errors.Is(u.cause, commitlog.ErrStillReading)

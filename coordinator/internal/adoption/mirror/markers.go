@@ -47,7 +47,7 @@ func awaitMarkers(ctx context.Context, all []*round, p purpose, committing func(
 		switch i := slices.IndexFunc(waiting, func(c Commit) bool { return c.concerns(r) }); {
 		case err != nil:
 			r.needsBroker, r.err = false, err
-		case i >= 0 && p.isChange(): // a first attempt is retried without an error
+		case i >= 0 && p.isChange(): // this is the first attempt to copy a change, so retry it later without reporting an error
 			r.needsBroker = false
 		case i >= 0:
 			r.needsBroker, r.err = false, waiting[i].obstacle()

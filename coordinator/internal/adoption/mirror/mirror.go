@@ -63,7 +63,7 @@ type Store interface {
 	// Groups returns the ids of all stored groups, including those of which only the mirror's own record is left. It yields the
 	// ids in batches, to save memory.
 	Groups() iter.Seq2[[]string, error]
-	// Read returns a group. Afterwards, the next change of the group calls Mirror.Changed.
+	// Read returns a group. After a Read, the store calls Mirror.Changed when the group next changes.
 	Read(group string) (Group, error)
 	// Note replaces the mirror's record of a group; nil deletes it. It fails if kcoord no longer owns the group.
 	Note(group string, note []byte) error
@@ -110,8 +110,8 @@ type Stats struct {
 	Age      time.Duration // the age of the oldest change that may be missing at the broker
 	Backlog  int           // the number of groups whose changes may be missing at the broker
 	Bypassed int           // the number of bypassed groups
-	Writes   int64         // rounds that changed a group at the broker
-	Errors   int64         // rounds that failed
+	Writes   int64         // the number of attempts to mirror a group that changed it at the broker
+	Errors   int64         // the number of attempts to mirror a group that failed
 	// Stalled is how long the attempts to copy offsets to the broker have kept failing or have been slow. It does not grow while
 	// groups merely wait for the mirror's rate limit.
 	Stalled time.Duration
@@ -120,7 +120,7 @@ type Stats struct {
 // Mirror copies the committed offsets of one node's groups to the brokers. Its methods are safe for concurrent use.
 type Mirror struct {
 	store       Store
-	own, shared sources // runNow uses shared when its calls share their reads; all other rounds use own
+	own, shared sources // shared is for concurrent calls of runNow that combine their reads; everything else uses own
 	commitLog   CommitLog
 	started     time.Time
 	log         zerolog.Logger
@@ -137,14 +137,14 @@ type Mirror struct {
 	// unswept is the time since which changes may be missing from the queue, for example because the mirror had not started or
 	// was off. It becomes nil once a sweep has visited all groups.
 	unswept atomic.Pointer[time.Time]
-	// overflowed is when the queue first dropped a change because it was full. Only drops since the start of the latest sweep
-	// over all groups count. It is nil if there were none.
+	// overflowed is when the full queue first dropped a change, or nil. It becomes nil again when the mirror begins a pass over
+	// all groups to find the dropped changes.
 	overflowed atomic.Pointer[time.Time]
 	// sweepFailed is the time since which the sweep over all groups has kept failing, or nil. It is set only if the sweep is
 	// needed to find changes that are missing from the queue.
 	sweepFailed atomic.Pointer[time.Time]
-	// missed is the latest time, in Unix milliseconds, at which an offset reset may not have been queued, for example because the
-	// mirror was off or the queue was full.
+	// missed is the latest time, in Unix milliseconds, at which the mirror may have missed a reset of offsets, for example
+	// because it was off or its queue was full.
 	missed atomic.Int64
 
 	mustSweep      atomic.Bool // changes may be missing from the queue
@@ -197,8 +197,8 @@ func (m *Mirror) Changed(group string, isUrgent bool) {
 // Await copies a group's offsets to the broker now, after an operator has changed them. It fails if the broker may still have
 // older offsets.
 //
-// If the mirror is off, Await copies nothing. For an imported group, it then only records which offsets the broker has, so that
-// those offsets do not come back after the group is deleted.
+// If the mirror is off, Await copies nothing. If the group was imported into kcoord, Await still records which offsets the broker
+// has. That keeps those offsets from coming back after the group is deleted.
 func (m *Mirror) Await(ctx context.Context, group string) error {
 	if !m.store.IsActive() {
 		return nil
@@ -298,7 +298,7 @@ func (m *Mirror) Stats() Stats {
 	if m.isOn() {
 		s = m.queue.stats()
 		s.Enabled = true
-		for _, since := range []*time.Time{m.overflowed.Load(), m.unswept.Load()} { // a sweep moves overflowed to unswept, so read them in this order
+		for _, since := range []*time.Time{m.overflowed.Load(), m.unswept.Load()} { // read overflowed first, because another goroutine may move its value to unswept in between
 			if since != nil {
 				s.Age = max(s.Age, time.Since(*since))
 			}

@@ -30,21 +30,22 @@ const Label = "mirror"
 // note is the mirror's record of a group. It stores neither leader epochs nor metadata.
 type note struct {
 	copies []cluster.Offset // offsets at the broker that the mirror may replace or delete
-	left   []cluster.Offset // offsets that the broker had for partitions that kcoord lacked; ordinary rounds do not delete them
+	left   []cluster.Offset // the broker's offsets for partitions that had none in kcoord; routine mirroring does not delete them
 	sent   []write          // commits of the mirror whose result is unknown, oldest first
 	atTake []cluster.Offset // the broker's offsets when kcoord took the group; kept while forwarded commits may still arrive
 
 	// isBypassed means that a client has committed at the broker directly, and that the operator has not yet chosen between
-	// kcoord's offsets and the broker's. Only a restore needs isBypassed and atBypass, because each round detects a bypass again.
+	// kcoord's offsets and the broker's. The mirror detects this anew in each attempt to copy the group, so isBypassed and
+	// atBypass are stored only for a restore from a backup.
 	isBypassed bool
-	atBypass   []cluster.Offset // the broker's offsets in the latest round that found the bypass
+	atBypass   []cluster.Offset // the broker's offsets when the mirror last found that a client bypasses kcoord
 
 	// The following times are in Unix milliseconds. 0 means never.
 	taken     int64 // when kcoord took the group from the broker; cleared with atTake
 	refreshed int64 // when the mirror last wrote all offsets, which restarts the broker's retention time
 	written   int64 // when the broker last acknowledged a commit of the mirror
 	deleted   int64 // when a round first saw that kcoord had deleted the group
-	// unanswered is the time of the latest request that changes the group and got no response.
+	// unanswered is the latest time at which a request to change the group at the broker got no response.
 	unanswered int64
 }
 
@@ -54,8 +55,8 @@ type write struct {
 	offsets []cluster.Offset
 }
 
-// Taken returns the mirror's encoded record for a group that kcoord takes over from the broker. The argument offsets lists the
-// offsets that the broker has.
+// Taken returns the encoded record (see the type note) in which the mirror tracks a group's offsets at the broker. Use it for a
+// group that kcoord takes over, and pass the offsets that the broker has.
 func Taken(offsets []cluster.Offset, now time.Time) []byte {
 	copies := slices.SortedFunc(slices.Values(offsets), cluster.ByPartition)
 	return note{copies: copies, atTake: copies, taken: now.UnixMilli()}.encode()
@@ -94,8 +95,8 @@ func (n note) isBlank() bool {
 	return len(n.copies)+len(n.left)+len(n.sent) == 0 && n.taken == 0 && n.refreshed == 0 && n.unanswered == 0
 }
 
-// encode serializes the note. It returns nil if the note is blank and records no bypass, because the broker then cannot have the
-// group. Later releases may append fields.
+// encode serializes the note. It returns nil if the note is blank (see isBlank) and records no client that bypasses kcoord. The
+// broker then cannot have the group, so nothing needs to be stored. Later releases may append fields.
 func (n note) encode() []byte {
 	if n.isBlank() && !n.isBypassed {
 		return nil
@@ -141,7 +142,7 @@ func decodeNote(b []byte) note {
 	n.copies, n.left, n.atTake = readOffsets(r), readOffsets(r), readOffsets(r)
 	if len(r.Rest) > 0 {
 		n.unanswered = r.Int()
-	} else if len(n.sent) > 0 { // release e65fcdbe did not store the field unanswered
+	} else if len(n.sent) > 0 { // a record from release e65fcdbe ends before this field, so use the time of the last commit in n.sent
 		n.unanswered = n.sent[len(n.sent)-1].at
 	}
 	if len(r.Rest) > 0 {

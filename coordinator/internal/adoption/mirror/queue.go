@@ -22,21 +22,21 @@ const (
 type entry struct {
 	group    string
 	since    time.Time // the time of the oldest change that may be missing at the broker
-	again    time.Time // the time of the first change since the latest round began, or zero
-	isUrgent bool      // a change since the latest round began is urgent
-	hasReset bool      // an earlier change was urgent, and no round has committed since
+	again    time.Time // the time of the group's first change since the latest attempt began, or zero
+	isUrgent bool      // an urgent change has arrived since the latest attempt began
+	hasReset bool      // an earlier change was urgent, such as a reset, and the mirror has not committed at the broker since
 	due      time.Time
 	backoff  time.Duration
-	failedAt time.Time // when the first failed round ended; valid only if backoff is set
-	err      error     // the error of the latest round; a bypass stays here until a round succeeds
+	failedAt time.Time // when the first of the consecutive failed attempts ended; valid only if backoff is set
+	err      error     // the error of the latest attempt; other errors do not replace ErrBypassed until an attempt succeeds
 	list     *list     // the list that holds the entry; nil during a round
 }
 
-// list contains entries in the order of their arrival. Removal is lazy: an entry belongs to the list only if its field list still
-// points to it.
+// list contains entries in the order of their arrival. Removal is lazy: a removed entry stays in the slice, but entry.list no
+// longer points to this list.
 type list struct {
 	entries []*entry
-	onTime  time.Time // when the next batch was due after the latest healthy one; any time past this counts as stalled
+	onTime  time.Time // when the list's next batch is due; only a healthy batch advances it, and any time past it is reported in Stats.Stalled
 }
 
 // queue holds the groups whose offsets wait to be copied to the broker. It ensures that each group has only one attempt, called a
@@ -121,8 +121,8 @@ func (q *queue) latestError(group string) error {
 	return nil
 }
 
-// take removes the first groups that are due from a list, marks them as being mirrored, and returns them. The argument most
-// limits their number.
+// take removes the first groups that are due from a list, up to the given number. It marks them as being mirrored, and returns
+// them.
 func (q *queue) take(l *list, most int) (groups []string) {
 	now := time.Now()
 	q.mu.Lock()
@@ -175,7 +175,7 @@ func (q *queue) await(ctx context.Context, group string) error {
 	}
 }
 
-// end finishes a round, and returns the error of the round before it.
+// end finishes an attempt to mirror a group (a round). It returns the error of the group's previous attempt.
 func (q *queue) end(r *round, interval time.Duration) (previous error) {
 	group, isDone, err, now := r.id, r.isDone, r.err, time.Now()
 	q.mu.Lock()
@@ -194,7 +194,7 @@ func (q *queue) end(r *round, interval time.Duration) (previous error) {
 	switch {
 	case errors.Is(err, context.Canceled): // an interrupted command says nothing about the broker
 	case errors.Is(err, ErrBypassed) || !errors.Is(previous, ErrBypassed) || isDone:
-		e.err = err // a failed round does not end a bypass
+		e.err = err // the condition keeps an unrelated failure from replacing ErrBypassed
 	}
 	switch {
 	case !isDone:
@@ -300,7 +300,7 @@ func (q *queue) stats() (s Stats) {
 		}
 		if seen++; seen%entriesPerLock == 0 {
 			q.mu.Unlock()
-			q.mu.Lock() // a commit that has waited for a millisecond gets the lock first
+			q.mu.Lock() // Go's mutex passes the lock to an offset commit that has waited for over a millisecond
 		}
 	}
 	s.Backlog = max(len(q.entries)-s.Bypassed, 0)

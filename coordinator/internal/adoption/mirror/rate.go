@@ -12,7 +12,8 @@ const (
 	maxBatch    = 500 // groups in one OffsetFetch if the configured rate is high
 )
 
-// pacer limits the rate of the mirror's rounds. A caller runs its batch first, and is charged afterwards, when the cost is known.
+// pacer limits the rate at which the mirror copies groups to the brokers. A caller copies a batch of groups first, and is charged
+// afterwards, when the cost is known.
 type pacer struct {
 	mu   sync.Mutex
 	next time.Time // the earliest time at which the rate allows another batch

@@ -16,8 +16,8 @@ func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Of
 		return nil
 	}
 	for _, o := range atBroker {
-		// The group's offsets at the broker have changed since the backup. So an offset below the restored one may come from a
-		// reset, even if the mirror's record lists that offset.
+		// At this point, some of the group's offsets at the broker are known to have changed since the backup. So an offset below
+		// the restored one may come from a later reset, even if the mirror had already recorded that offset before the backup.
 		if restored, ok := find(own, o); isLater(o) || ok && o.Offset < restored.Offset {
 			later = append(later, o)
 		}
@@ -25,8 +25,8 @@ func Unnoted(encoded []byte, own, atBroker []cluster.Offset) (later []cluster.Of
 	return later
 }
 
-// WasBypassed reports whether the mirror's last round before a backup found that a client bypasses kcoord. The argument encoded
-// is the mirror's record of the group, and may be nil.
+// WasBypassed reports whether the mirror had found, as of a backup, that a client bypasses kcoord and commits directly at the
+// broker. Pass the group's encoded record (see the type note) from that backup, or nil.
 func WasBypassed(encoded []byte) bool { return decodeNote(encoded).isBypassed }
 
 // WrittenBefore returns the time just after the mirror's latest acknowledged commit. The argument encoded is the mirror's record

@@ -13,16 +13,16 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// purpose is the reason for a round.
+// purpose is the reason for an attempt to mirror a group (a round).
 type purpose uint8
 
 const (
 	update purpose = iota // the group has changed
 	reset                 // like update, but an offset has moved back or was deleted
-	verify                // a sweep compares the group with the broker's copy
+	verify                // a pass over all groups compares this group with the broker's copy
 	retry
-	expire  // a sweep while the mirror is off; does not use the brokers
-	command // an operator waits for this round, as for flush, check and resume
+	expire  // a pass over all groups while the mirror is off; does not use the brokers
+	command // an operator waits for the result; that also holds for the three values below
 	flush
 	check
 	resume
@@ -51,7 +51,8 @@ type round struct {
 	m       *Mirror
 	id      string
 	purpose purpose
-	// hasReset reports that an offset has moved back or was deleted, and that the mirror has not committed since.
+	// hasReset means that an offset has moved back or was deleted in kcoord, and that the mirror has not committed at the broker
+	// since then.
 	hasReset bool
 
 	Group
@@ -155,8 +156,8 @@ func (r *round) foreign() (cluster.Offset, bool) {
 		first, _ := find(r.note.atTake, o)
 		switch {
 		case hasOwn && o.Offset == own.Offset: // equal to kcoord's offset, as after an export or an import
-		case (r.Note == nil || r.note.isBypassed && r.note.isBlank()) && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // a stale offset from before the group was imported
-		case r.note.taken != 0 && hasOwn && first.Offset <= o.Offset && o.Offset < own.Offset: // a commit that kcoord forwarded before the take, and that arrived late
+		case (r.Note == nil || r.note.isBypassed && r.note.isBlank()) && !r.IsNew && (!hasOwn || o.Offset < own.Offset): // the broker has kept a stale offset from before the group was imported into kcoord
+		case r.note.taken != 0 && hasOwn && first.Offset <= o.Offset && o.Offset < own.Offset: // kcoord forwarded this commit before it took the group over, and the commit arrived late
 		default:
 			return o, true
 		}
@@ -196,7 +197,7 @@ func (r *round) mirror(ctx context.Context) error {
 	r.adopt(now)
 	if r.needsOwnRetention() {
 		for i := range r.Offsets {
-			r.Offsets[i].LeaderEpoch = -1 // a commit with its own retention time cannot carry a leader epoch
+			r.Offsets[i].LeaderEpoch = -1 // the versions of OffsetCommit that have a retention time have no leader epoch
 		}
 	}
 	switch {
@@ -211,7 +212,7 @@ func (r *round) mirror(ctx context.Context) error {
 	err := r.write(ctx, now)
 	switch _, isUnknown := errors.AsType[unknownTopic](err); {
 	case isUnknown && r.purpose != command:
-		return nil // if the topic was deleted, kcoord deletes its offsets; otherwise the next sweep writes them again
+		return nil // if the topic was deleted, kcoord deletes its offsets; otherwise the next pass over all groups writes them again
 	case err == nil && r.purpose == command && r.note.mayOvertake(r.Offsets):
 		return r.lateWrite(now)
 	}
@@ -245,10 +246,11 @@ func (r *round) adopt(now time.Time) {
 // write is the only method that changes the group at the broker. It records its requests durably before it sends them.
 func (r *round) write(ctx context.Context, now time.Time) error {
 	steps, before := r.visits(), r.note
-	// The broker expires an offset that is never committed again, even if the group has members in kcoord.
+	// Rewrite all offsets from time to time. Otherwise the broker would expire the unchanged ones, even if the group has members
+	// in kcoord.
 	mustRefresh := len(steps) > 0 || r.purpose == flush || now.Sub(time.UnixMilli(r.note.refreshed)).Abs() > min(r.broker.retention/4, 24*time.Hour)
-	// A reset may lead back to the offset that the broker already has. Write it anyway, because a restore can only notice such a
-	// reset by the newer commit time.
+	// An operator may reset an offset to the value that the broker already has. Write the offset anyway. After kcoord is restored
+	// from a backup, the newer commit time at the broker is the only sign of that reset.
 	mayHaveReset := r.hasReset || max(r.note.written, r.note.refreshed) < min(r.Committed.UnixMilli(), r.m.missed.Load())
 	changed := make([]cluster.Offset, 0, len(r.Offsets))
 	for _, o := range r.Offsets {
@@ -286,9 +288,9 @@ func (r *round) write(ctx context.Context, now time.Time) error {
 		}
 		first = cmp.Or(first, err)
 	}
-	hasNoCopies := len(r.Offsets) == 0 || r.note.isBlank() // the broker may have refused all offsets
+	hasNoCopies := len(r.Offsets) == 0 || r.note.isBlank() // r.note can be blank although kcoord has offsets, if the broker has refused them all
 	if hasNoCopies && (r.form > missing || r.hasWritten || len(r.atBroker) > 0) {
-		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // keeps the note from being dropped as blank, because the broker still has an empty group
+		r.note.refreshed = cmp.Or(r.note.refreshed, now.UnixMilli()) // the broker still has an empty group, so r.note must stay stored; encode would drop it if it were blank
 	}
 	return cmp.Or(first, r.save())
 }
@@ -324,7 +326,7 @@ func (r *round) delete(ctx context.Context, stale []cluster.Offset) (err error) 
 		return err
 	}
 	r.hasWritten = true
-	r.note.copies = without(r.note.copies, gone) // only after the deletion: an offset that is at the broker but not in copies looks like a bypass
+	r.note.copies = without(r.note.copies, gone) // not before the deletion: if the broker had an offset that copies lacks, the mirror would take it for another client's
 	return nil
 }
 

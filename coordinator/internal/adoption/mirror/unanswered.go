@@ -2,8 +2,9 @@ package mirror
 
 import "time"
 
-// Unanswered notes in the mirror's record of a group that a request to the broker got no response. It is for requests that were
-// sent while kcoord took the group over. A flush then treats such a request like a write of the mirror that may still arrive.
+// Unanswered updates the mirror's encoded record of a group (see the type note), to say that a request to the broker got no
+// response. Use it for requests that were sent while kcoord took the group over. Mirror.Flush then assumes that the request may
+// still arrive, as it does for the mirror's own writes.
 func Unanswered(encoded []byte, now time.Time) []byte {
 	n := decodeNote(encoded)
 	n.unanswered = now.UnixMilli()

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// maxGateWait limits how long gate.begin waits for the other kind of work (see gate). It exceeds the longest time for which a
-// take may delay a group's requests. Work that lasts even longer is waiting for a broker, and must not block other work.
+// maxGateWait limits how long moves of idle groups and moves of groups in use wait for each other in gate.begin. It exceeds the
+// longest time for which a move to kcoord may delay a group's requests. Work that lasts even longer is waiting for a broker, and
+// must not block other work.
 const maxGateWait = maxCopy + time.Second
 
 // gate keeps two kinds of work from running at the same time: moving batches of idle groups, and moving groups in use. Otherwise

@@ -75,7 +75,7 @@ func (m *Groups) checkComplete(ctx context.Context, records *state.Group) error 
 		_, has := records.Offset(o.Topic, o.Partition)
 		return !has
 	}
-	if slices.ContainsFunc(offsets, isMissing) { // the partition's first commit may have arrived after kcoord read the log
+	if slices.ContainsFunc(offsets, isMissing) { // try again, because a partition's first offset may have been committed after kcoord read the broker's log
 		return notYet{errors.New("its partition of " + txn.OffsetsTopic + " lacks its offsets: try again, or copy them with kcoord offsets import")}
 	}
 	return nil
@@ -94,8 +94,9 @@ func (m *Groups) describeCopy(ctx context.Context, id string, hasConsumers bool)
 	return p, err
 }
 
-// checkRight fails unless kcoord's account has the right Read on the group, which it needs to remove members and commit offsets.
-// If described does not show that right, checkRight tests it with a heartbeat that names no member, and so changes nothing.
+// checkRight fails unless kcoord's account has the right Read on the group. kcoord needs that right to remove members and commit
+// offsets. If the broker's description of the group does not list the right, checkRight tests it with a heartbeat. The heartbeat
+// names no member, so it changes nothing.
 func (m *Groups) checkRight(ctx context.Context, id string, described cluster.Presence) error {
 	if described.Allows(kmsg.ACLOperationRead) {
 		return nil
@@ -141,7 +142,7 @@ func (m *Groups) transactionalIDs(ctx context.Context, producers []int64) (ids [
 	req := kmsg.NewPtrListTransactionsRequest()
 	req.ProducerIDFilters = producers
 	all, err := m.Owners.Cluster.Each(ctx, req)
-	if err != nil && !errors.Is(err, cluster.ErrUnsupported) { // if a broker is too old to list its ids, kcoord takes them at their first use
+	if err != nil && !errors.Is(err, cluster.ErrUnsupported) { // ignore a broker that is too old to list its transactional ids, because kcoord takes those over at their first use
 		return nil, explainGroup(err)
 	}
 	ids = cluster.ListedIDs(all...)

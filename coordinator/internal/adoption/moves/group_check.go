@@ -17,7 +17,7 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// notYet wraps a reason why a group cannot be taken yet. The reason may go away by itself, so the take is retried.
+// notYet wraps a reason why kcoord cannot take over a group yet. The reason may go away by itself, so Take tries again.
 type notYet struct{ error }
 
 var errNotAtBroker = errors.New("the broker does not have this group")
@@ -26,8 +26,8 @@ var errNotAtBroker = errors.New("the broker does not have this group")
 var errNoOffsetsTopic = errors.New("the broker lists no topic __consumer_offsets, so kcoord cannot read any group from it")
 
 // check returns the reason why kcoord cannot take over a group, or nil. It runs before the takeover delays any client request. An
-// open transaction prevents the takeover only if it began before the log offset in the argument older. Newer transactions will
-// probably end in a moment. The report's Detail is a remark to add to the plan.
+// open transaction prevents the takeover only if it began before the given offset of __consumer_offsets. Newer transactions will
+// probably end in a moment. The Detail of the returned Report is a remark that the caller adds to the plan for the operator.
 func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Report, error) {
 	rep := Report{Name: id}
 	if t.CheckOffsetsReplicas != nil {
@@ -117,7 +117,7 @@ func (m *Groups) checkRecords(records *state.Group, described cluster.Presence, 
 		return taken, err
 	}
 	for i, mb := range taken.Members {
-		isAbsent := taken.Consumer != nil && taken.Consumer.Members[i].MemberEpoch < 0 // a static member that may return
+		isAbsent := taken.Consumer != nil && taken.Consumer.Members[i].MemberEpoch < 0 // a static member that has left temporarily, and so sends no requests
 		if !isAbsent && time.Since(askers[mb.MemberID]) > patience {
 			return taken, notYet{fmt.Errorf("member %q at %q sends no requests through kcoord: point it at kcoord, or stop it", mb.MemberID, mb.ClientHost)}
 		}

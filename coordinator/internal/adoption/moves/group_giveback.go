@@ -73,7 +73,7 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case errors.Is(err, errOnlyGuard) && c.cause != "": // only an operator's command may turn the member check off
+		case errors.Is(err, errOnlyGuard) && c.cause != "": // kcoord started this move itself, and only an operator may turn off the check that commits name a member
 			r.refuse(rep, errUnchanged)
 		case errors.Is(err, errOnlyGuard):
 			m.changeGuard(rep, false, c.DryRun, r)
@@ -176,8 +176,8 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id, newType string) (isAtBro
 	return err == nil, err
 }
 
-// planGiveBack returns the first phase of giving a group back to the broker, or the reason why that is not possible. The report's
-// Detail is a remark to add to the plan.
+// planGiveBack returns the first phase of giving a group back to the broker, or the reason why that is not possible. rep.Detail
+// is a remark that the caller adds to the plan for the operator.
 func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, groupName(id))
@@ -266,7 +266,7 @@ func (m *Groups) flushEarly(ctx context.Context, id string) error {
 // drain is the phase that waits until the group has neither members nor pending offsets. The group's state machine makes the
 // members leave, because it sees the give-back in the log.
 func (m *Groups) drain(ctx context.Context, id string, move ownership.Move) (ownership.Move, error) {
-	if move.IsRetried { // restart the time limit: the previous attempt failed, for example on a blocked disk, and the members could not leave meanwhile
+	if move.IsRetried { // the members could not leave while this phase was failing, for example on a blocked disk, so restart the time limit
 		move.Began = time.Now()
 	}
 	backoff := wait.Backoff{Pause: 5 * time.Millisecond, Max: 50 * time.Millisecond}
@@ -308,7 +308,7 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	if err != nil {
 		return move, err
 	}
-	if len(d.Members)+d.Transactions > 0 { // a producer that names no member has added offsets to a transaction since the drain
+	if len(d.Members)+d.Transactions > 0 { // after the members had left, a producer that names no member added offsets to a transaction
 		return ownership.Move{Phase: draining, Serves: ownership.Kcoord, Data: move.Data}, nil
 	}
 	status, err := m.Owners.Inspect(ctx, groupName(id))

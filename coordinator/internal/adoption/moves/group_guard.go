@@ -9,16 +9,17 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// A streams group always stays at the broker. So a command to take it over only turns on kcoord's check that its transactional
-// commits name a member. An operator's command to give it back turns that check off. A group with this check is called guarded:
-// see package ownership.
+// A streams group always stays at the broker. Even so, kcoord can check that the group's transactional commits name a member. A
+// command to take the group over only turns this check on, and an operator's command to give it back turns the check off. A group
+// with this check is called guarded: see package ownership.
 
 // errOnlyGuard is the result of a plan that changes only whether a group is guarded.
 var errOnlyGuard = errors.New("the group stays at the broker")
 
-// planGuard plans a command to take over a streams group. It returns errOnlyGuard if the command can turn on the member check.
-// Otherwise it returns the reason why the command changes nothing. Streams members always send their member id with a commit, so
-// only another client's commit can be an obstacle.
+// planGuard plans a command to take over a streams group. Such a group stays at the broker, but kcoord can begin to check that
+// its transactional commits name a member. planGuard returns errOnlyGuard if the command can turn that check on. Otherwise it
+// returns the reason why the command changes nothing. Streams members always send their member id with a commit, so only another
+// client's commit can be an obstacle.
 func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) error {
 	switch {
 	case seen.IsGuarded:
@@ -32,9 +33,9 @@ func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) 
 	return errOnlyGuard
 }
 
-// checkCured fails if taking a group over would drop its way back. The way back consists of the offsets that kcoord saved when it
-// refused a transactional commit of the broker's group. The check also works during the take, although the group does not count
-// as guarded then.
+// checkCured fails if taking a group over would drop its way back. The way back is the offsets that kcoord saved when it refused
+// a transactional commit while the broker owned the group. checkCured ignores status.IsGuarded, which is false during a move, so
+// it also works while the group moves.
 func (m *Groups) checkCured(id string, status ownership.Status) error {
 	if len(membercheck.Decode(status.Records[ownership.Guard]).WithoutEnded(m.TopicIDs).Topics) > 0 {
 		return fmt.Errorf("%s: stop the refused producer first, and then run `%s`", refusedRisk, membercheck.CureCommand(id))
@@ -42,8 +43,8 @@ func (m *Groups) checkCured(id string, status ownership.Status) error {
 	return nil
 }
 
-// changeGuard turns a group's member check on or off, and reports the result. In a dry run, it only reports the plan, with
-// rep.Detail appended as a remark.
+// changeGuard sets whether kcoord checks that a group's transactional commits name a member, and reports the result. In a dry
+// run, it only reports the plan, with rep.Detail appended as a remark.
 func (m *Groups) changeGuard(rep Report, isOn, dryRun bool, r *reporter) {
 	effect := "kcoord no longer checks that its transactional commits name a member"
 	if isOn {

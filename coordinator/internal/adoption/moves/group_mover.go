@@ -55,12 +55,12 @@ type GroupOptions struct {
 	// Ask sends a request to the shard of its group, even if the broker owns the group. It waits for the response.
 	Ask      func(group.Request) (group.Response, error)
 	TopicIDs membercheck.TopicIDs
-	// Writes returns the versions in which kcoord writes records.
+	// Writes returns the versions of the record formats that kcoord writes.
 	Writes func() metadataversion.RecordVersions
 	// CheckConsumerGroups must succeed before a consumer group is stored.
 	CheckConsumerGroups func() error
-	// CheckOffsetsReplicas fails if the brokers could direct a group's clients to a coordinator that bypasses kcoord. No group is
-	// taken while it fails. It may be nil.
+	// CheckOffsetsReplicas fails if the brokers could direct a group's clients to a coordinator that bypasses kcoord. While the
+	// check fails, kcoord takes over no group. CheckOffsetsReplicas may be nil.
 	CheckOffsetsReplicas func() error
 	// Context ends when the node closes.
 	Context context.Context
@@ -78,7 +78,7 @@ type Groups struct {
 	probes *semaphore.Weighted
 
 	mu     sync.Mutex
-	takes  map[string]*taking       // the running takes, by group
+	takes  map[string]*taking       // by group: the call of Take that is moving the group to kcoord
 	soon   map[string]bool          // the groups that GiveBackSoon works on
 	actors map[string]history.Actor // the operators that wait for moves, by group
 }
@@ -99,7 +99,7 @@ func (m *Groups) actor(id string) history.Actor {
 }
 
 // setActor records the operator who started a group's move, until unset is called. If two operators move the same group, the
-// first one counts.
+// first one stays recorded.
 func (m *Groups) setActor(id string, by history.Actor) (unset func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -152,8 +152,8 @@ func askGroup[T any](m *Groups, req group.Request) (T, error) {
 	return typed, err
 }
 
-// wasEarly is the value of Move.Data for a take that was undone because of a temporary obstacle (see notYet). It tells the
-// command to repeat the take.
+// wasEarly is the value of Move.Data if a group's move to kcoord was undone because of a temporary obstacle (see notYet). The
+// command that started the move then tries again.
 const wasEarly = "early"
 
 var errRepeat = errors.New("the move was undone, and may succeed later")

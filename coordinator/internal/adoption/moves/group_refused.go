@@ -26,11 +26,12 @@ func (m *Groups) checkRefused(id string, status ownership.Status, force bool) (n
 	return "", cureFirst(id)
 }
 
-// allRefusals is the value of Move.Accepted for a forced give-back whose plan has warned of the group's refused commits.
+// allRefusals is a value of Move.Accepted. It means that the operator has forced a group back to the broker, despite the warning
+// that kcoord has refused some of the group's commits.
 const allRefusals = "all refusals"
 
-// checkRefusedSince repeats checkRefused during a give-back. It fails if kcoord has refused a commit of the group, and the plan
-// has not accepted that risk.
+// checkRefusedSince repeats checkRefused while a group moves back to the broker. It fails if kcoord has refused a commit of the
+// group, unless the operator accepted that risk when the move began.
 func (m *Groups) checkRefusedSince(id string, status ownership.Status, move ownership.Move) error {
 	_, err := m.checkRefused(id, status, move.Accepted == allRefusals)
 	return err

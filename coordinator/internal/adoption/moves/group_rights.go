@@ -15,7 +15,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// topicsPerProbe limits the size of a test request.
+// topicsPerProbe limits the number of topics in one request that tests the rights of kcoord's account.
 const topicsPerProbe = 500
 
 // topicsOf returns the sorted topics for which a group has offsets, or may commit some. For a consumer group, they include the

@@ -94,7 +94,7 @@ func (s *source) apply(b *recordbatch.Scanned) error {
 			}
 		}
 		rec := s.codec.Decode(storage.Record{Key: r.Key, Value: r.Value, Time: time.UnixMilli(r.Timestamp), Txn: txn})
-		rec.LegacyKey = false // an offset's legacy key and current key are the same key to the broker, so the later record wins
+		rec.LegacyKey = false // the broker treats an offset's old and new key formats as one key, so the later record must win in either format
 		if rec.Kind == state.KindGroup {
 			s.dropFormerType(rec.Group, storage.Offset(r.Offset))
 		}

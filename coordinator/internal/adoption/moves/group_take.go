@@ -35,12 +35,12 @@ const (
 	// kcoord holds a group's requests while it takes the group over from the broker. During that time, it waits up to maxPending
 	// for open transactions, and up to maxCopy for the broker.
 	maxPending, maxCopy = 750 * time.Millisecond, 2 * time.Second
-	// These constants limit how long the move of a group waits for the watcher, which records the history of the broker's groups.
-	// maxFirstRead applies before the move begins, and maxWatch applies while the move holds the group's requests.
+	// The watcher records the history of the broker's groups, and a group's move waits for it to catch up. maxFirstRead limits
+	// that wait before the move begins. maxWatch limits it while the move delays the group's requests.
 	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
-	// maxAttempts limits how often one command tries to take over a group, because each attempt holds the group's requests. An
-	// attempt fails if it begins while a TxnOffsetCommit is in flight: the producer gets no response, so its offsets stay
-	// pending.
+	// maxAttempts limits how often one command tries to take over a group, because each attempt delays the group's requests. One
+	// attempt is not always enough. If a TxnOffsetCommit is in flight when an attempt begins, the producer gets no response. Its
+	// offsets then stay pending, and the attempt fails.
 	maxAttempts = 5
 	// maxRelease is how long kcoord keeps trying to remove a group's members at the broker after it has taken over the group.
 	// After this time, most of their sessions have expired anyway.
@@ -100,7 +100,7 @@ func (m *Groups) inspect(ctx context.Context, id string) (ownership.Status, erro
 	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || d.Type != "" || len(status.Records) > 0 {
 		return status, cmp.Or(err, errUnchanged)
 	}
-	return status, nil // the owner is kcoord only because the id briefly counts as new; kcoord stores nothing for it
+	return status, nil // kcoord stores nothing for the group; it is the owner only briefly, because it treats the group id as new
 }
 
 // taking holds the state of one call of Take, for the groups in one partition of __consumer_offsets.
@@ -111,21 +111,22 @@ type taking struct {
 	source *source
 	gate   *gate // shared by all partitions of the call
 
-	hasBatch atomic.Bool // several groups share the source right now
+	hasBatch atomic.Bool // the current batch has several groups, which all use the field source
 }
 
-// candidate is a group that a take works on. Only one goroutine uses it at a time.
+// candidate is a group that Take tries to move to kcoord. Only one goroutine uses it at a time.
 type candidate struct {
 	id        string
 	attempts  int
 	isDone    bool // the group's final report has been sent
-	wasUndone bool // the latest round began the group's take, and then undid it
+	wasUndone bool // the latest attempt began to move the group to kcoord, and was then undone
 
 	report   Report
 	obstacle error
 }
 
-// round is one attempt for each remaining group of a partition.
+// round is one pass over the groups in one partition of __consumer_offsets that still have to move to kcoord. It tries each of
+// them once.
 type round struct {
 	older  storage.Offset // an open transaction prevents a take only if it began before this log offset
 	isLast bool
@@ -154,7 +155,7 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 				if c.isDone {
 					t.source.forget(c.id)
 				} else if c.wasUndone {
-					position = t.source.reader.Next() // a transaction that the undone take has interrupted must end before the next attempt
+					position = t.source.reader.Next() // the undone move may have interrupted a transaction, which must end before the next attempt
 				}
 			}
 		}
@@ -207,7 +208,8 @@ func (t *taking) isUsed(ctx context.Context, id string) bool {
 	return err != nil || time.Since(status.Passed) < idleAfter
 }
 
-// runBatch checks groups, and then takes over those that have passed. The checks only read t.source; only the takes change it.
+// runBatch checks groups, and then takes over those that have passed. The checks do not change t.source; taking a group over
+// does.
 func (t *taking) runBatch(ctx context.Context, batch []*candidate, areIdle bool, r round) error {
 	defer t.gate.begin(areIdle)()
 	t.hasBatch.Store(len(batch) > 1)
@@ -249,8 +251,8 @@ func (t *taking) decide(ctx context.Context, c *candidate, r round) error {
 	return nil
 }
 
-// take moves one group to kcoord, and lets the move's copy phase use t.source. If take returns an error, that phase may still be
-// using it.
+// take moves one group to kcoord. The move's copy phase reads the broker's records from t.source. If take returns an error, that
+// phase may still be running and using t.source.
 func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 	m := t.Groups
 	m.mu.Lock()
@@ -282,7 +284,7 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 		ctx, cancel := context.WithTimeout(ctx, maxCopy)
 		defer cancel()
 		if err = t.store(ctx, id); err != nil && ctx.Err() != nil && t.hasBatch.Load() {
-			err = notYet{err} // another group of the batch may have used up the time
+			err = notYet{err} // retry, because the timeout may be due to another group that moves in the same batch
 		}
 	}
 	if err != nil {
@@ -297,8 +299,8 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 
 func (t *taking) store(ctx context.Context, id string) error {
 	m, s := t.Groups, t.source
-	// The broker reports a classic group as Stable only when its generation is in __consumer_offsets. So ask for the state first,
-	// and read that log afterwards.
+	// The broker reports a classic group as Stable only once it has written the group's generation to __consumer_offsets. So ask
+	// for the state first, and read that log afterwards: the read then includes the generation.
 	began := time.Now()
 	described, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
 	if err != nil {
@@ -306,7 +308,7 @@ func (t *taking) store(ctx context.Context, id string) error {
 	}
 	for {
 		if err := s.catchUp(ctx); errors.Is(err, topiclog.ErrThrottled) {
-			return notYet{err} // undo the copy and retry, so that clients do not wait for the quota
+			return notYet{err} // the broker throttles kcoord's reads; undo the move and retry later, so that the group's clients need not wait
 		} else if err != nil {
 			return err
 		}
@@ -381,15 +383,17 @@ func (m *Groups) release(ctx context.Context, id string, move ownership.Move) (o
 	return ownership.Move{Phase: ownership.Done, Serves: ownership.Kcoord}, nil
 }
 
-// expectLateLeave makes a later give-back wait for a LeaveGroup of kcoord that may still reach the broker. The broker cannot
-// fence that request, and a member of a consumer group rejoins with the same id. The late request would take away that member's
-// partitions without its knowledge.
+// expectLateLeave records that a LeaveGroup from kcoord may still reach the broker. A later move of the group back to the broker
+// then waits until that request is too old to arrive.
+//
+// The broker cannot fence the request, and a member of a consumer group rejoins there with its old member id. So the late request
+// would remove that member, which would lose its partitions without knowing it.
 func (m *Groups) expectLateLeave(ctx context.Context, id string) error {
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	if err != nil {
 		return err
 	}
-	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // safe, because the mirror does not write its record during a take
+	note := mirror.Unanswered(status.Records[mirror.Label], time.Now()) // no race: the mirror does not write this record while the group moves to kcoord
 	return m.Owners.Write(ctx, groupName(id), ownership.Record{Label: mirror.Label, Value: note})
 }
 

@@ -8,10 +8,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// checkTxnCommits fails if kcoord might refuse the transactional commits of a group after taking it over. Some clients stop after
-// such a refusal. Only the requests show whether a commit carried a member id; the broker's log does not. kcoord forgets the
-// requests in a restart or a failover, so the group must then commit again before it can be taken. With force, checkTxnCommits
-// returns a warning for the plan instead of an error.
+// checkTxnCommits fails if kcoord might refuse the transactional commits of a group after taking it over, because they name no
+// member. Some clients stop after such a refusal. With force, checkTxnCommits returns a warning for the plan instead of an error.
+//
+// The broker's log does not show whether a commit named a member, so kcoord relies on the requests that it has forwarded. It
+// forgets them in a restart or a failover. The group must then commit again before kcoord can take it over.
 func (t *taking) checkTxnCommits(id string, taken group.Taken, seen ownership.TxnCommits) (note string, _ error) {
 	var risk, remedy string
 	mayPass := false

@@ -48,7 +48,7 @@ func (m *Txns) describeAtBroker(ctx context.Context, id string) (txnFacts, error
 		return txnFacts{}, explainTxn(err, "Describe")
 	}
 	status, isKnown := state.StatusOf(t.State)
-	if !isKnown || !status.Written() { // the broker is about to abort the transaction, or to delete the id
+	if !isKnown || !status.Written() { // such a state exists only in memory, just before the broker aborts the transaction or deletes the id
 		status = state.PrepareAbort
 	}
 	f := txnFacts{
@@ -135,7 +135,7 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	earlier.IsUntraceable = !earlier.At.IsZero() // this request may have changed the producer, so a changed producer no longer proves that the earlier request has arrived
+	earlier.IsUntraceable = !earlier.At.IsZero() // the request just sent may have changed the producer at the broker, so such a change no longer proves that the earlier, unanswered request has arrived
 	_, err = m.note(txn.NoteMove{TransactionalID: id, Init: &earlier})
 	if earlier.At.IsZero() {
 		m.sentInits.Delete(id)
@@ -145,8 +145,9 @@ func (m *Txns) sendInit(ctx context.Context, id string, req *kmsg.InitProducerID
 	return resp, err
 }
 
-// initSentAt returns an upper bound for the time at which a logged InitProducerId was sent, on the monotonic clock. It ignores
-// the time in the log, because the wall clock may have been wrong, or may have jumped since.
+// initSentAt returns the latest time at which kcoord can have sent an unanswered InitProducerId for the id, on the monotonic
+// clock. kcoord's log also has a time for that request, but initSentAt ignores it: the wall clock may have been wrong, or may
+// have jumped since.
 func (m *Txns) initSentAt(id string) time.Time {
 	if at, isOwn := m.sentInits.Load(id); isOwn {
 		return at.(time.Time)
@@ -290,7 +291,7 @@ func (m *Txns) checkVerification(ctx context.Context) error {
 func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsProducer bool) error {
 	if found, err := m.Owners.Cluster.Locate(ctx, entity.Txn, []string{id}); err == nil && found[0].ErrorCode == 0 {
 		const setting = "transaction.max.timeout.ms"
-		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // if the limit is unknown and too low, the move fails later and is undone
+		values, _ := cluster.Settings(ctx, m.Owners.Cluster, found[0].NodeID, setting) // ignore an error: if the setting is too low for the producer, the move then fails later and is undone
 		if limit, err := strconv.ParseInt(values[setting], 10, 64); err == nil && f.timeout.Milliseconds() > limit {
 			return explainTxn(kerr.InvalidTransactionTimeout, "")
 		}
@@ -314,7 +315,7 @@ func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsPr
 	case features.Level(resp, feature) > 0:
 	case notes.UsesVersion2:
 		return errors.New("its producer uses transaction version 2, which the broker cannot store: upgrade the broker's transaction.version, or restart the producer")
-	case offersVersion2: // an older broker is safe, because it cannot accept the version 2 requests that would block the id
+	case offersVersion2: // a broker without transaction version 2 needs no check: it cannot accept the requests that would block the id
 		return errors.New("its producer may use transaction version 2, which the broker cannot store: " +
 			"upgrade the broker's transaction.version, or give the id back without --now and restart the producer")
 	}

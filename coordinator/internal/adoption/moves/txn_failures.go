@@ -21,7 +21,8 @@ const (
 type failure struct {
 	at     time.Time
 	reason string
-	// interrupted is when the producer got an error. It is zero once the producer has repeated its request.
+	// interrupted is when the producer got an error because an attempt to move its id was interrupted. It is zero once the
+	// producer has repeated its request.
 	interrupted time.Time
 }
 
@@ -55,7 +56,7 @@ func (f *failures) allowsAttempt(id string, isStart bool) bool {
 		f.byID[strings.Clone(id)] = failure{at: time.Now(), reason: latest.reason}
 		return false
 	}
-	return isStart || time.Since(latest.at) >= retryAfter // a producer's start always counts, because it may be the only chance to move
+	return isStart || time.Since(latest.at) >= retryAfter // a starting producer need not wait for retryAfter, because its start may be the only chance to move the id
 }
 
 // reason returns why the latest attempt to move an id has failed, or "" if none has.

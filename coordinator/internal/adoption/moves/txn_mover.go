@@ -143,7 +143,7 @@ type txnMove struct {
 	state  string // the latest state at the old owner
 	// keepsProducer is true if the move happens now, and the current producer continues at the new owner.
 	keepsProducer bool
-	isRetired     bool // the id is retired, so there is no producer to wait for
+	isRetired     bool // an operator has declared that the id will not be used again, so there is no producer to wait for
 }
 
 // txnFacts describe an id at its owner.
@@ -338,8 +338,8 @@ func (v *txnMove) checkNoBypass(f txnFacts) error {
 		oldest--
 	}
 	hasPassed := notes.Passed.ID == f.producer.ID && notes.Passed.Epoch >= oldest
-	// The shard forgets that it has forwarded a producer's requests once the id is idle. So only an open or recent transaction
-	// proves that the producer bypasses kcoord.
+	// hasPassed means that kcoord has forwarded this producer's requests. It is also false if the shard has forgotten that, which
+	// happens once the id is idle. So only an open or recent transaction proves that the producer bypasses kcoord.
 	if err == nil && !hasPassed && f.started.After(v.Started) && (f.status.Open() || time.Since(f.started) < 10*time.Second) {
 		return errors.New("its producer bypasses kcoord, and would be fenced: point it at kcoord")
 	}

@@ -56,7 +56,8 @@ func lastTxnPhase(owner ownership.Owner, problem error) ownership.Move {
 }
 
 // undo cancels the move of a transactional id between kcoord and the broker, so the id stays with its old owner. If a producer's
-// request has triggered the move, undo also records the problem. MoveIfDue cannot do that, because it may have returned already.
+// request has triggered the move, undo also records the problem in m.failed. MoveIfDue, which started that move, may have stopped
+// waiting for it, and then cannot record the problem.
 func (m *Txns) undo(id string, d txnData, owner ownership.Owner, problem error) ownership.Move {
 	if d.IsDue {
 		m.failed.add(id, problem)
@@ -110,8 +111,8 @@ func (m *Txns) apply(req txn.Request) error {
 	return kerr.ErrorForCode(result.Code)
 }
 
-// prepareTake checks a transactional id at the broker before kcoord takes it. It adds a new producer id to d, and the broker's
-// producers that may continue after the take.
+// prepareTake checks a transactional id at the broker before kcoord takes it over. It returns d with two additions: a new
+// producer id, and those of the broker's producers that may continue at kcoord.
 func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData, err error) {
 	d.Next.Epoch = firstEpoch
 	if d.Next.ID, err = m.Fresh(); err != nil {
@@ -121,7 +122,7 @@ func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData
 		if err := wait.Sleep(ctx, produceDelay); err != nil {
 			return d, err
 		}
-		if err := m.checkTopics(ctx, id); err != nil { // the drained transaction may have written to another topic
+		if err := m.checkTopics(ctx, id); err != nil { // check again: the transaction that the move has waited for may have written to another topic
 			return d, err
 		}
 	}
@@ -142,9 +143,10 @@ func (m *Txns) prepareTake(ctx context.Context, id string, d txnData) (_ txnData
 	previous := txn.Producer{ID: f.producer.ID, Epoch: f.producer.Epoch - 1}
 	if f.status == state.Empty {
 		// A producer that still has the previous epoch is either a zombie, or has lost the response to its InitProducerId. To
-		// tell which, repeat that request: the broker refuses a zombie, and otherwise repeats its response. If the broker does
-		// not answer, continue to take over the transactional id. The request may still reach the broker later, and that is
-		// harmless only while kcoord owns the id.
+		// tell which, repeat that request. The broker refuses a zombie, and otherwise repeats its response.
+		//
+		// If the broker does not answer, the request may still reach it later. That is harmless only while kcoord owns the
+		// transactional id, so continue to take the id over.
 		again, err := m.initAtBroker(ctx, id, previous, f.timeout)
 		if errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, errNoAnswer) || err == nil && again != f.producer {
 			return d, nil

@@ -132,7 +132,7 @@ func (m *Txns) retireAtBroker(ctx context.Context, r *Retirement, isDryRun bool)
 	}
 	f, err := m.describeAtBroker(ctx, r.ID)
 	switch {
-	case errors.Is(err, errNoTxn), errors.Is(err, cluster.ErrUnsupported) && r.Owner == ownership.Kcoord: // no id can have come to kcoord from a broker this old
+	case errors.Is(err, errNoTxn), errors.Is(err, cluster.ErrUnsupported) && r.Owner == ownership.Kcoord: // if the broker is too old to describe transactional ids, kcoord cannot have taken this id over from it
 		return state.NoProducer, nil
 	case err != nil:
 		return state.NoProducer, err

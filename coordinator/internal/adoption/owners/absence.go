@@ -21,8 +21,9 @@ const (
 	probedPartitions = 50
 )
 
-// confirmAbsence reports whether the internal topic is really missing when a Metadata response omits it. A broker with ZooKeeper
-// lists no topics for a while after its start. Its groups would then count as new, and their consumers would get no offsets.
+// confirmAbsence reports whether the internal topic is really missing when a Metadata response omits it. The response can
+// mislead, because a broker with ZooKeeper lists no topics for a while after its start. If kcoord believed it, kcoord would treat
+// the broker's groups as new, and their consumers would get no offsets.
 //
 // confirmAbsence looks for the topic on the brokers' disks. If the brokers do not show their disks, it believes the response only
 // if they list some other topic.
@@ -65,7 +66,7 @@ func findOnDisks(ctx context.Context, s cluster.Sender, topic string, live []int
 		asking.Go(func() {
 			req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{wanted}}
 			resp, err := req.RequestWith(ctx, cluster.Broker(s, node))
-			if errors.Is(err, cluster.ErrUnsupported) { // not a Kafka broker, so its list of topics decides
+			if errors.Is(err, cluster.ErrUnsupported) { // not a Kafka broker, so assume that it does not store the topic
 				return
 			}
 			if err != nil || len(resp.Dirs) == 0 { // a broker that denies the request lists no log directories

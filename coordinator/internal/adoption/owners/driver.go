@@ -37,7 +37,7 @@ type driver struct {
 	done  sync.WaitGroup
 
 	hasBacklog  atomic.Bool // the logs may have moves from before this start that have not been resumed yet
-	hasRestored atomic.Bool // a move has had the phase ownership.Restored since this start
+	hasRestored atomic.Bool // some move has been in the phase ownership.Restored since the node started
 	needsScan   atomic.Bool // the logs may have a move that is not running
 
 	mu      sync.Mutex
@@ -127,8 +127,8 @@ func (w *Owners) resumeAll() (hasMoves bool, err error) {
 	return hasMoves, err
 }
 
-// resume continues the unfinished changes of owner for some groups or transactional ids. The channel slots limits how many run at
-// once. A change frees its slot as soon as it is past the phase Restored.
+// resume continues the unfinished changes of owner for some groups or transactional ids. The capacity of the given channel limits
+// how many run at once. A change frees its slot in the channel as soon as it is in any phase other than ownership.Restored.
 func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 	for _, name := range names {
 		select {
@@ -232,8 +232,8 @@ func (d *driver) mover(kind entity.Kind) ownership.Mover {
 	return d.moves.Groups
 }
 
-// drive runs the phases of a move. If logging a phase fails, the phase may or may not be in the log. So drive returns, and is
-// launched again later with the phase that the log has.
+// drive runs the phases of a move, and writes each phase to the log. If such a write fails, the phase may or may not be in the
+// log. So drive returns. It is launched again later, and continues with the phase that it finds in the log.
 func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progress) (m ownership.Move, err error) {
 	if first != nil {
 		m = *first
@@ -248,13 +248,13 @@ func (w *Owners) drive(name entity.Name, first *ownership.Move, progress Progres
 	}
 	log := w.o.Log.With().Stringer("kind", name.Kind).Str("id", name.ID).Stringer("to", m.To).Logger()
 	if m.Phase == ownership.Restored {
-		log = zerolog.Nop() // most restored names keep their owner, and the Mover logs those that do not
+		log = zerolog.Nop() // after a restore, most groups and transactional ids keep their owner; the Mover logs the others
 	}
 	if m.IsResumed {
 		log.Info().Str("phase", string(m.Phase)).Msg("resuming an unfinished move")
 	}
 	for err == nil {
-		if m.Phase == ownership.Restored { // a move can also enter this phase later, after a quarantine
+		if m.Phase == ownership.Restored { // check each time: a move returns to this phase once its unreadable records can be read again
 			w.driver.hasRestored.Store(true)
 		}
 		progress(m, nil)

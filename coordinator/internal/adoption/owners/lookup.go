@@ -45,9 +45,9 @@ type lookup struct {
 	cluster *cluster.Client
 	log     zerolog.Logger
 
-	// Only the worker of the shared queue, which finds the coordinators, uses these two fields.
+	// Only one goroutine uses these two fields: the worker that looks up the coordinators for the queued ids.
 	absentUntil time.Time // see confirmAbsence
-	hasTopic    bool      // skip the check for the internal topic: it has existed, the brokers work without it, or kcoord may not describe it
+	hasTopic    bool      // skip the check for the internal topic: the topic was seen, the brokers work without it, or kcoord lacks the right to describe it
 
 	mu       sync.Mutex
 	queues   map[int32]*queue

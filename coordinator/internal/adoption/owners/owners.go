@@ -46,13 +46,13 @@ type Keys func(prefix string, visit func(key []byte)) error
 // Options are the parts that Owners uses.
 type Options struct {
 	Shards Shards
-	// NoteMoves records that moves exist, so that a leader with an older release resumes them. It must succeed before a move is
-	// logged. See upgrade.Versions.NoteMoves.
+	// NoteMoves sets a durable flag that says that changes of owner (moves) exist. Without the flag, a later leader that runs an
+	// older release would not resume them. NoteMoves must succeed before a move is logged. See upgrade.Versions.NoteMoves.
 	NoteMoves func() error
 	// Connect opens connections to the brokers. If it is nil, kcoord owns all groups and transactional ids.
 	Connect func() (s cluster.Sender, disconnect func())
 	// LogHasOffsets reports whether the broker's log may contain offsets of a group, although the broker's coordinator does not
-	// find the group. The answer covers all commits that the broker had acknowledged before the time in the argument since.
+	// find the group. The answer covers all commits that the broker had acknowledged before the given time.
 	LogHasOffsets func(ctx context.Context, group string, since time.Time) (bool, error)
 	Log           zerolog.Logger
 }
@@ -118,11 +118,11 @@ func (w *Owners) Check() error {
 
 func (w *Owners) newStamp() ownership.Stamp { return ownership.Stamp(w.stamps.Add(1)) }
 
-// Await retries a request that a shard has deferred. The argument why is the shard's error. Await finds out who owns the group or
-// transactional id, or waits until a change of its owner has ended. It then calls offer until the shard accepts the request.
+// Await retries a request that a shard has deferred with the error in why. Await finds out who owns the group or transactional
+// id, or waits until a change of its owner has ended. It then calls offer until the shard accepts the request.
 //
 // It returns ownership.ErrOff if kcoord owns the id without having to ask the broker. All other errors wrap shard.ErrFailed.
-// Clients get NOT_COORDINATOR for that error, and all of them retry.
+// Clients get NOT_COORDINATOR for shard.ErrFailed, and every client retries after that code.
 func (w *Owners) Await(ctx context.Context, name entity.Name, why error, offer func() error) error {
 	return w.awaitUntil(ctx, time.Now().Add(maxHold), name, why, offer)
 }
@@ -131,7 +131,7 @@ func (w *Owners) awaitUntil(ctx context.Context, deadline time.Time, name entity
 	if !w.Covers(name) {
 		return ownership.ErrOff
 	}
-	var logged <-chan struct{} // nil at first: offer again without a wait, because a phase may have been logged since the caller's offer
+	var logged <-chan struct{} // nil, so that the first retry does not wait: the move may have logged its next phase since the caller's attempt
 	for why != nil {
 		var err error
 		switch {
@@ -223,7 +223,7 @@ func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.N
 	reply := func(resp any, err error) { done <- result{resp, err} }
 	if why := w.o.Shards.Offer(name, req, reply); why != nil {
 		if q, is := req.(ownership.Ask); is {
-			q.Recheck = false // with Recheck, the retry would discard the broker's answer
+			q.Recheck = false // Recheck discards the broker's cached answer, so the retry would discard the answer that it has just waited for
 			req = q
 		}
 		if err := w.awaitUntil(ctx, deadline, name, why, func() error { return w.o.Shards.Offer(name, req, reply) }); err != nil {
@@ -238,7 +238,7 @@ func (w *Owners) askUntil(ctx context.Context, deadline time.Time, name entity.N
 	}
 }
 
-// Owner returns the owner of the group or transactional id in a question.
+// Owner returns the owner of the group or transactional id that q names.
 func (w *Owners) Owner(ctx context.Context, q ownership.Question) (ownership.Answer, error) {
 	return w.owner(ctx, time.Now().Add(maxHold), q)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// Batch is what one step adds to the history of a shard's groups. The zero value is empty.
+// Batch collects additions to the history of a shard's groups, which are then written atomically. The zero value is empty.
 type Batch struct {
 	records []history.Record
 	written []history.Written        // the events among the records, for Keeper.Written
@@ -58,8 +58,8 @@ func (k *Keeper) Write(ctx context.Context, shard int, b *Batch) error {
 	return s.locked(ctx, func() error { return k.writeLocked(ctx, s, b) })
 }
 
-// writeLocked adds the batch's samples to the stored recent ones, and writes all records in one step. The caller holds the store's
-// lock, unless the batch has no samples.
+// writeLocked appends the batch's samples (snapshots of offsets) to the stored recent samples, and writes all records atomically.
+// The caller holds the store's lock, unless the batch has no samples.
 func (k *Keeper) writeLocked(ctx context.Context, s *store, b *Batch) error {
 	prefixes := make([][]byte, 0, len(b.samples))
 	for name := range b.samples {

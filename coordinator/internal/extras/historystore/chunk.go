@@ -13,9 +13,9 @@ import (
 // never change.
 const (
 	recentSamples                = history.RecentSamples // one small record for each entity; each new sample rewrites it
-	olderSamples  history.Stream = 's'                   // records of recentSamples that became full, and samples that a walk has packed
-	minorEvents   history.Stream = 'm'                   // packed events; see isMinor
-	majorEvents   history.Stream = 'x'                   // the other packed events
+	olderSamples  history.Stream = 's'                   // full records from recentSamples, and samples that the periodic cleanup has merged into chunks
+	minorEvents   history.Stream = 'm'                   // events that a restore of offsets can do without; see isMinor
+	majorEvents   history.Stream = 'x'                   // events that a restore of offsets must not miss, such as resets
 )
 
 var allStreams = []history.Stream{history.Deletions, history.Events, minorEvents, majorEvents, olderSamples, recentSamples}
@@ -34,8 +34,8 @@ const (
 const (
 	// fullChunk is the size at which a chunk's body counts as full, so that a new chunk begins.
 	fullChunk = 32 << 10
-	// maxBody limits the memory for decompressing a chunk, because the chunk may be damaged. So larger bodies are stored
-	// uncompressed.
+	// maxBody limits the size of a decompressed body, so that a damaged chunk cannot use up the memory. A larger body could not
+	// be decompressed, so it is stored uncompressed.
 	maxBody = 16 << 20
 )
 
@@ -60,8 +60,8 @@ func (c *chunk) compress() {
 	if len(c.body) > maxBody {
 		return
 	}
-	// NewWriter fails only for invalid options. A shared encoder would save little, and tests with fake time cannot share its
-	// channel.
+	// NewWriter fails only for invalid options. Each call creates its own encoder, because sharing one would save little. Also,
+	// an encoder contains a channel, which tests with fake time cannot share.
 	w, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(2*fullChunk),
 		zstd.WithLowerEncoderMem(true), zstd.WithAllLitEntropyCompression(true))
 	if small := w.EncodeAll(c.body, nil); len(small) < len(c.body) {

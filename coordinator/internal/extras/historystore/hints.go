@@ -31,7 +31,7 @@ type hints struct {
 // hint has the times of a group's recent events, in milliseconds since 1970.
 type hint struct {
 	reset      int64                          // the time of the latest offset change that may be a mistake, or of an expiry
-	isExpiry   bool                           // the hint was created because of an expiry
+	isExpiry   bool                           // the hint was created because the group's offsets expired
 	rebalances [diagnosis.MinRebalances]int64 // the latest ones, oldest first
 }
 
@@ -43,7 +43,7 @@ func (h *hint) hasRebalances(now int64, count int) bool {
 }
 
 const (
-	// maxExpiries limits the groups that are remembered because of an expiry. A million groups can expire at once.
+	// maxExpiries limits how many groups get a hint just because their offsets have expired. A million groups can expire at once.
 	maxExpiries = 10_000
 	// maxCommitBytes limits the total size of the commit events that are queued for TakeNews. Further commits are not queued, so
 	// their offsets are not compared with the logs of their topics.
@@ -62,7 +62,7 @@ func (h *hints) addNew(w history.Written) {
 	w.ID = strings.Clone(w.ID)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if g := h.groups[w.ID]; g != nil && g.hasReset(time.Now().UnixMilli()) { // any later event can change whether the reset counts as a mistake
+	if g := h.groups[w.ID]; g != nil && g.hasReset(time.Now().UnixMilli()) { // the group has had a recent reset, and any later event can change whether that reset looks like a mistake
 		if h.news.Changed == nil {
 			h.news.Changed = map[string]time.Time{}
 		}
