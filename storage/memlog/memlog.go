@@ -75,7 +75,7 @@ func (b *Backend) start() {
 	}
 }
 
-// Open implements storage.Backend. It first completes all steps of the shard's earlier Log, even if Hold was called.
+// Open implements storage.Backend. It first completes all pending appends of the shard's earlier Log, even if Hold was called.
 func (b *Backend) Open(id storage.ShardID, durable func(storage.Offset, error)) (storage.Log, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -28,8 +28,8 @@ type pendingKey struct {
 	key      string
 }
 
-// shown replays the records that have become durable since the last call. The result is valid while the caller holds
-// the backend's lock.
+// shown returns the state that loads and scans see. It first replays the records that have become durable since the last call.
+// The result is valid while the caller holds the backend's lock.
 func (s *shard) shown() *shown {
 	if s.cached == nil {
 		s.cached = &shown{latest: map[string]latest{}, pending: map[pendingKey]storage.Located{}}
@@ -87,7 +87,7 @@ func (v *shown) live() map[storage.Offset]bool {
 	return keep
 }
 
-// pendingOf returns the pending records for whose key the function accept returns true, sorted by offset.
+// pendingOf returns pending records, sorted by offset. The function accept selects them by key.
 func (v *shown) pendingOf(accept func(key []byte) bool) []storage.Located {
 	var recs []storage.Located
 	for _, r := range v.pending {

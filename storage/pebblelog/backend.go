@@ -29,8 +29,8 @@ type Backend struct {
 	opts  Options
 	db    *pebble.DB
 	lock  io.Closer
-	// behind is a file system that queues pebble's writes. It is set only if the disk was full at the start. A write is then
-	// durable only after behind.Wait has returned.
+	// behind is a file system that queues pebble's writes. It is nil unless the disk was full at the start. If it is set, a write
+	// is durable only after behind.Wait has returned.
 	behind *writebehind.FS
 
 	commitQueue   queue[*shard]        // shards with new records to write
@@ -39,7 +39,7 @@ type Backend struct {
 	cleanQueue    queue[*shard]        // shards with many superseded records
 	tails         totalWeight
 	deferralTimer *time.Timer   // calls foldOld
-	foldSlots     chan struct{} // has an element for each running fold
+	foldSlots     chan struct{} // has an element for each shard that is copying records to the key table
 
 	leader  atomic.Pointer[Leader] // the latest leader, until its uncommitted records are dropped
 	decoded decodedEntry           // memory that Apply reuses

@@ -95,12 +95,12 @@ func (b *Backend) cleanLoop() {
 	}
 }
 
-// clean deletes the superseded records below the fold position from the log. A record is live if a row of the key table has its
-// offset. A control record is live if a row depends on it.
+// clean deletes superseded records from the part of the log that has been copied to the key table. A record is live if a row of
+// the key table has its offset. A control record is live if a row depends on it.
 //
-// A tombstone expires after Options.TombstoneRetention. It expires at once if its key is disposable, or if forget returns true
-// for the key. The argument forget may be nil. The row of an expired tombstone is deleted first. Its record in the log is then
-// deleted like a superseded one.
+// A tombstone expires after Options.TombstoneRetention. It expires at once if Options.IsDisposable or the function forget returns
+// true for its key. The argument forget may be nil. The row of an expired tombstone is deleted first. Its record in the log is
+// then deleted like a superseded one.
 //
 // A cleaning writes several pebble batches, from the start of the log to its end. So a tombstone never disappears before the
 // records that it deletes, even after a crash. In the same way, an abort marker never disappears before the aborted records.
@@ -150,7 +150,8 @@ type expiredRow struct {
 }
 
 // liveOffsets scans the shard's key table. It returns the sorted offsets of the records that must stay in the log, and the
-// expired tombstones. It covers only the log below the offset folded, which has been copied to the key table.
+// expired tombstones. The argument folded is the offset up to which the log has been copied to the key table. The results cover
+// only the log below that offset.
 func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(storage.Offset, []byte) bool) (live []int64, expired []expiredRow, err error) {
 	prefix := shardKey(nil, spaceKeys, s.id)
 	iter, err := s.b.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(bytes.Clone(prefix))})
@@ -170,8 +171,8 @@ func (s *shard) liveOffsets(folded storage.Offset, expiry int64, forget func(sto
 		if err != nil {
 			return nil, nil, err
 		}
-		// The key table may have newer rows, for records at or above the offset folded. This cleaning does not touch that part of
-		// the log, so it ignores such offsets.
+		// The argument folded is the offset at which this cleaning ends. The key table may have newer rows, for records at or
+		// above that offset. The cleaning ignores those records.
 		if r.kind == rowCommitted && r.control < int64(folded) {
 			live = append(live, r.control)
 		}

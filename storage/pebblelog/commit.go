@@ -87,8 +87,7 @@ func (s *shard) cutWriteSet() writeSet {
 	return w
 }
 
-// put adds the write set to a pebble batch. It returns the buffer scratch, which may have grown, so that the caller can
-// use it again.
+// put adds the write set to a pebble batch. The argument scratch is a buffer, which may grow. put returns it for reuse.
 func (w *writeSet) put(batch *pebble.Batch, scratch []byte) []byte {
 	for _, b := range w.batches {
 		scratch = w.putBatch(batch, b, scratch)
@@ -121,7 +120,7 @@ func (b *Backend) commit(batch *pebble.Batch, sets []writeSet) error {
 	return nil
 }
 
-// committed counts a commit and publishes its write sets.
+// committed adds a commit to the statistics, and makes its records visible to readers.
 func (b *Backend) committed(sets []writeSet, size int, began time.Time) {
 	now := time.Now()
 	b.counts.flush.observe(now.Sub(began).Seconds())
@@ -173,7 +172,7 @@ func (b *Backend) reportLoop() {
 	}
 }
 
-// report calls the durable callback of a Log. The Log is not fenced yet, because fence waits for the report.
+// report calls the durable callback of a Log. The shard has no newer Log yet, because shard.fence makes Open wait for this call.
 func (b *Backend) report(r durableReport) {
 	switch {
 	case r.log.failed: // the Log already got an error; a commit can still finish during Depose

@@ -190,8 +190,8 @@ func (r *reclaimer) forgetTombstone(storage.Offset, []byte) bool {
 }
 
 // mayFlush reports whether L0 has room for the sublevel that a flush adds. Pebble stops all writes at stopWrites sublevels, so
-// ordinary flushes may use only half of that limit. After groups were deleted, a flush may use three quarters, because the
-// flushed tombstones can shrink a compaction until it fits on the disk.
+// ordinary flushes may use only half of that limit. After groups were deleted, a flush may use three quarters. Such a flush
+// writes tombstones, which can make a compaction's output small enough to fit on the disk.
 func (r *reclaimer) mayFlush() bool {
 	sublevels := r.db.Metrics().Levels[0].Sublevels
 	if r.hasDeletions {

@@ -51,8 +51,8 @@ func (b *Backend) LatestExcept(id storage.ShardID, prefix []byte, visit func(sto
 	return b.latest(id, rowKey(nil, id, nil, storage.Orphan, prefix), visit)
 }
 
-// latest implements Latest and LatestExcept. If skipped is not nil, latest leaves out the rows whose keys have the prefix
-// skipped.
+// latest implements Latest and LatestExcept. The argument skipped is a key prefix, or nil. Rows whose keys have that prefix are
+// left out.
 func (b *Backend) latest(id storage.ShardID, skipped []byte, visit func(storage.Offset, storage.Record) error) error {
 	s, done, err := b.useShard(id, "read")
 	if err != nil {

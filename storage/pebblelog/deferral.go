@@ -12,15 +12,15 @@ const (
 	// maxFollowerDeferred is the most bytes of one batch that a follower may put off copying to the key table. It is small,
 	// because a follower must copy all remaining records before it can lead.
 	maxFollowerDeferred = 2 << 10
-	// maxDeferredOrphans limits the orphans (records without an entity) that wait to be copied to the key table, and so the size
-	// of one fold. Few orphans are ever superseded, so waiting gains little.
+	// maxDeferredOrphans limits the orphans (records without an entity) that wait to be copied to the key table, and so how many
+	// are copied at once. Few orphans are ever superseded, so waiting gains little.
 	maxDeferredOrphans = 10_000
-	// minCharge is the minimum number of bytes that a step or an orphan counts against Options.DeferredBytes while its copy to
-	// the key table is deferred. A tailIndex needs about a quarter of that amount of memory for each step or orphan. So
-	// Options.DeferredBytes also limits the memory of those indexes.
+	// minCharge is the minimum number of bytes that an Append counts against Options.DeferredBytes while its copy to the key
+	// table is deferred. The same minimum applies to each orphan (a record without an entity). A tailIndex needs about a quarter
+	// of minCharge in memory for each Append or orphan. So Options.DeferredBytes also limits the memory of those indexes.
 	minCharge = 700
-	// The copy of a batch to the key table is deferred in the hope that newer records supersede the batch. The delay is between
-	// deferralTime and twice deferralTime. An older batch is unlikely to be superseded.
+	// deferralTime decides how long a batch may wait for its copy to the key table: between one and two times this duration.
+	// Newer records may supersede the batch meanwhile, which saves the copy. An older batch is unlikely to be superseded.
 	deferralTime = 30 * time.Second
 	// maxDeferredUnits caps Options.DeferredBytes according to the size of the disk, as a multiple of diskspace.Disk.Unit.
 	maxDeferredUnits     = 12
@@ -30,7 +30,7 @@ const (
 // weight is the size in bytes of batches that are not in the key table yet.
 type weight struct {
 	due      int64 // counts against Options.FoldBytes and Options.FoldTotalBytes
-	deferred int64 // bytes whose copy to the key table is put off; the field due excludes them
+	deferred int64 // bytes whose copy to the key table is put off; not included in weight.due
 	charged  int64 // counts against Options.DeferredBytes; never less than the field deferred
 }
 
@@ -50,7 +50,8 @@ func (b *tailBatch) weight() weight {
 	return weight{due: int64(b.size - b.deferred), deferred: int64(b.deferred), charged: max(int64(b.deferred), int64(b.names)*minCharge)}
 }
 
-// reweigh updates the total weights of this shard and of all shards, after the weight of one batch has changed from was to is.
+// reweigh updates the total weights of this shard and of all shards, after the weight of one batch has changed. The arguments are
+// the batch's old and new weight.
 func (x *tailIndex) reweigh(was, is weight) {
 	x.weight.due += is.due - was.due
 	x.weight.deferred += is.deferred - was.deferred
@@ -69,15 +70,16 @@ func (s *shard) tailWeight() weight {
 // excess returns by how many bytes the records that are not in the key table yet exceed their limits, summed over all shards. The
 // result due is for Options.FoldTotalBytes, and charged is for Options.DeferredBytes. A result is negative if there is room.
 func (b *Backend) excess() (due, charged int64) {
-	// The limit for due bytes grows with the deferred bytes. Superseded batches count as due, and they lie between the deferred
-	// batches in the log. The log is copied to the key table in order, so with a fixed limit they would force the deferred
-	// batches to be copied early.
+	// The log is copied to the key table in order. Superseded batches count against maxDue, and they lie between batches whose
+	// copy is deferred. With a fixed limit, they would force those batches to be copied early. So maxDue grows with the deferred
+	// bytes.
 	maxDue := max(b.opts.FoldTotalBytes, b.tails.deferred.Load()/3)
 	return b.tails.due.Load() - maxDue, b.tails.charged.Load() - b.maxCharged()
 }
 
-// maxCharged returns the limit for weight.charged. The limit drops when disk space gets low, so that the disk's reserve suffices
-// to copy all waiting records to the key table. With the lower limit, commits may have to wait for such a copy.
+// maxCharged returns the limit for weight.charged, which measures the batches whose copy to the key table is deferred. The limit
+// drops when disk space gets low, so that these batches can still be copied within the reserved disk space. Commits may then have
+// to wait for such a copy.
 func (b *Backend) maxCharged() int64 {
 	if disk := b.opts.Space; disk.Usage().Level > diskspace.Ample {
 		return min(b.opts.DeferredBytes, lowDiskDeferredUnits*disk.Unit())
@@ -92,9 +94,9 @@ func (b *Backend) tailsExceed(by int64) bool {
 	return max(due, charged) > by
 }
 
-// endOfNextFold returns the offset up to which the log is copied to the key table when too many records are waiting. Normally
-// that is the end of the log. But if a large part of the waiting bytes is deferred, it selects only the oldest eighth of the
-// batches, where most records are already superseded.
+// endOfNextFold returns the offset up to which to copy the log to the key table when too many records wait to be copied. Normally
+// that is the end of the log. But if a large part of those bytes may wait longer (see Options.DeferredBytes), the result covers
+// only the oldest eighth of the uncopied batches. Most records there are already superseded.
 func (s *shard) endOfNextFold() storage.Offset {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,9 +106,9 @@ func (s *shard) endOfNextFold() storage.Offset {
 	return s.end
 }
 
-// foldOld copies old records to the key table: those that were already durable at the previous call of foldOld. It handles only
-// the shards that have deferred batches, or uncopied orphans (records without an entity). Orphans matter because they may be
-// tombstones that free much disk space.
+// foldOld copies old records to the key table: those that were already durable at the previous call of foldOld. It handles a
+// shard only if the copy of some batches was deferred (see Options.DeferredBytes), or if orphans wait to be copied. Orphans are
+// records without an entity. They may be tombstones that free much disk space.
 func (b *Backend) foldOld() {
 	if b.opts.DeferredBytes == 0 || !b.beginUse() {
 		return

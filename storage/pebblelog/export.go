@@ -74,7 +74,7 @@ func (b *Backend) foldStored() (ids []storage.ShardID, err error) {
 // Exported is the decoded form of one key-value pair from Export.
 type Exported struct {
 	Shard storage.ShardID
-	// IsEntity is set in one pair of an export for each entity that has a live record.
+	// IsEntity marks a pair that stands for an entity. An export has one such pair for each entity with a live record.
 	IsEntity bool
 	// Latest is set in one pair of an export for each key in the key table. It is never a pending record.
 	Latest storage.Record

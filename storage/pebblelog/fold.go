@@ -47,8 +47,9 @@ func (b *Backend) foldLoop() {
 	}
 }
 
-// shortenTails copies records to the key table until the remaining ones exceed their limits by at most excess bytes. It also
-// stops if the backend fails, or if none of the records that it tries to copy is durable yet.
+// shortenTails copies records from the logs to the key table. It stops when the uncopied records of all shards together are at
+// most excess bytes above their size limits. It also stops if the backend fails, or if none of the records that it tries to copy
+// is durable yet.
 func (b *Backend) shortenTails(excess int64) {
 	for b.tailsExceed(excess) {
 		s, folds := b.longestTail(), b.counts.folds.count.Load()
@@ -85,10 +86,10 @@ func (b *Backend) foldShard(s *shard, to storage.Offset) bool {
 	return true
 }
 
-// fold copies the latest record of each key from the tail to the key table.
+// fold brings the key table up to date: it copies the latest durable record of each key from the log.
 //
-// The rows and the new fold position are written in one pebble batch without a sync. A crash may undo that batch. The
-// records are still in the log then, and are folded again.
+// The rows and the offset at which the copy ends are written in one pebble batch without a sync. A crash may undo that batch. The
+// records are then still in the log, and are copied again.
 func (s *shard) fold() error { return s.foldUpTo(math.MaxInt64) }
 
 // foldUpTo is like fold, for the durable batches that begin below an offset.
@@ -101,11 +102,12 @@ func (s *shard) foldUpTo(to storage.Offset) error {
 	return s.foldTail(to, storage.Offset(s.durable.Load()), size)
 }
 
-// foldForRead copies the records that a read needs to the key table, even if later steps are superseding them. The callback end
-// runs with shard.mu held. It returns the offset up to which to copy, or 0 if the key table already has those records.
+// foldForRead copies the records that a read needs to the key table, even if newer records are about to supersede them. The
+// callback end returns the offset up to which to copy, or 0 if the key table already has those records. The callback runs with
+// shard.mu held.
 //
-// The result is an iterator over a snapshot of the database. The caller must read from this iterator, because a later fold may
-// store only a part of a step in the key table.
+// foldForRead returns an iterator over a snapshot of the database, and the caller must read from that iterator. A later copy
+// skips superseded records, so it may leave the key table with only some of the records of one Append.
 func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error) {
 	s.mu.Lock()
 	folded := s.tail.folded
@@ -120,7 +122,7 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 	iter.Close()
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	durable := storage.Offset(s.durable.Load()) // read before end(), so that the fold covers all needed steps below durable
+	durable := storage.Offset(s.durable.Load()) // read before end(), so that end() covers every needed record below this offset
 	s.mu.Lock()
 	to := end()
 	size := s.tail.sizeBelow(to)
@@ -131,12 +133,14 @@ func (s *shard) foldForRead(end func() storage.Offset) (*pebble.Iterator, error)
 	return s.b.db.NewIter(nil)
 }
 
-// wholeTail makes foldForRead fold all durable records.
+// wholeTail makes foldForRead copy all durable records to the key table.
 func wholeTail() storage.Offset { return math.MaxInt64 }
 
-// foldTail copies the log into the key table, and stops at the offset in the argument to. The argument tailBytes estimates the
-// size of those batches. foldTail skips a superseded record only if the step that replaces it is below the offset durable.
-// Otherwise it could skip one step, and then stop before the step that replaces it.
+// foldTail copies the log to the key table, up to the offset in the argument to. The argument tailBytes estimates how many bytes
+// that is. The argument durable is the end of the durable log.
+//
+// foldTail skips a superseded record only if its replacement lies below that end. Otherwise the key table could lack the skipped
+// record while its replacement cannot be copied yet.
 //
 // REQUIRES: shard.folding held.
 func (s *shard) foldTail(to, durable storage.Offset, tailBytes int64) error {

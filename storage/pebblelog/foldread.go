@@ -15,24 +15,24 @@ import (
 type fold struct {
 	shard *shard
 
-	// The state of reading the chunk, which is the part of the log that this fold copies.
+	// The state of reading one chunk of the log.
 	arena       []byte // copies of the batches, uncompressed
 	skips       skips
-	passed      int // number of batches in skips that the fold has passed
+	passed      int // index of the next batch in f.skips.batches
 	batches     []foldBatch
-	txns        map[int64]int // producer → index in batches of the first batch of its open transaction
+	txns        map[int64]int // producer → where its open transaction begins, as an index into f.batches
 	current     int           // the foldBatch.unit of the batch that is being read
 	storedBytes int64         // size of the chunk in the log
 	readBytes   int64         // size of the chunk, uncompressed
 
-	// The latest record of each key in the chunk.
+	// The latest record of each key in this part of the log.
 	latest  map[string]int // record key → index in rows
 	rows    []foldRow
 	runs    []run
 	rowKeys []byte // memory for the rows' keys in the key table
 
-	// entities has each group or transactional id whose records this fold changes. The value is true if the chunk has a live
-	// record of that entity, not counting pending records.
+	// entities contains each group or transactional id whose rows in the key table this chunk of the log changes. The value is
+	// true if the chunk has a live record of that entity, not counting pending records.
 	entities    map[string]bool
 	entityNames []string
 
@@ -45,10 +45,10 @@ type foldRow struct {
 	rowKey    []byte // the row's key in the key table
 	recordKey []byte
 	latest    row
-	unit      int // the foldBatch.unit of the batch that contains the latest record
+	unit      int // identifies the batch or transaction that contains the latest record; see foldBatch.unit
 }
 
-// foldPool reuses the memory of folds, which is as large as their chunk.
+// foldPool reuses the buffers for copying a chunk of the log to the key table. They are as large as the chunk.
 var foldPool = sync.Pool{New: func() any { return &fold{txns: map[int64]int{}, latest: map[string]int{}, entities: map[string]bool{}} }}
 
 func (f *fold) reset() {
@@ -67,8 +67,9 @@ func (f *fold) reset() {
 	}
 }
 
-// read reads the next chunk of the log, and collects the latest record of each key. It skips a superseded record if the record
-// that replaces it lies below the offset durable. It returns the offset at which the chunk ends.
+// read reads the next chunk of the log, and collects the latest record of each key. It returns the offset at which the chunk
+// ends. The argument durable is the end of the durable log. read skips a superseded record only if its replacement lies below
+// that offset.
 func (f *fold) read(from, to, durable storage.Offset, tailBytes int64) (storage.Offset, error) {
 	s := f.shard
 	s.mu.Lock()

@@ -65,7 +65,7 @@ func (f *fold) sortRows() {
 	}
 }
 
-// disposedBytes returns the size of the rows that the chunk's tombstones delete. It counts only the keys that
+// disposedBytes returns the size of the key table's rows that the tombstones in f.rows delete. It counts only the keys that
 // Options.IsDisposable accepts.
 func (f *fold) disposedBytes() (size int64, err error) {
 	b := f.shard.b
@@ -86,7 +86,7 @@ func (f *fold) disposedBytes() (size int64, err error) {
 	return size, nil
 }
 
-// write writes the rows and the new fold position in one pebble batch.
+// write updates the key table, and stores the offset up to which it is now complete. It does both in one pebble batch.
 func (f *fold) write(next meta) error {
 	s := f.shard
 	batch := s.b.db.NewBatchWithSize(2*len(f.rowKeys) + 4096)
@@ -173,20 +173,21 @@ func (f *fold) hasOtherLiveRecord(iter *pebble.Iterator, entity []byte) (found b
 // errStopVisit ends a visit early. It is not a failure.
 var errStopVisit = errors.New("stop")
 
-// foldBatch is a record batch in the fold's chunk. The batches of a transaction form a unit, which is kept or deleted as
-// a whole. Any other batch is its own unit. A unit is dead if it has no live records.
+// foldBatch is a record batch that is being copied to the key table. The batches of a transaction form a unit, which stays in the
+// log or is deleted as a whole. Any other batch is its own unit. A unit is dead if it has no live records.
 type foldBatch struct {
 	base storage.Offset
 	size int64 // bytes in the log
-	unit int   // the index of the unit's first batch in fold.batches
-	// live counts the reasons to keep the unit in the log. Each record that is the latest of its key counts once. An open
-	// transaction and a call of keepBatch count too. Only the first batch of a unit has the count.
+	unit int   // index in fold.batches of the transaction's first batch; outside a transaction, of this batch
+	// live counts the reasons to keep this batch in the log, together with the other batches of its transaction, if any. Each
+	// record that is the latest of its key is one reason. So is an open transaction, and a call of keepBatch. In a transaction,
+	// only the first batch has the count.
 	live int
 }
 
-// beginBatch adds a batch to the fold. The batches of a transaction form one unit, which is kept or deleted as a whole. The unit
-// cannot be deleted before the fold has read the transaction's marker. If the transaction began before this chunk of the log, the
-// fold never deletes the unit, because the earlier records need the marker.
+// beginBatch adds a batch to f.batches. The batches of a transaction form one unit, which stays in the log or is deleted as a
+// whole. The unit cannot be deleted before the transaction's marker has been read. If the transaction began before this chunk of
+// the log, deleteDeadBatches never deletes the unit, because the earlier records need the marker.
 func (f *fold) beginBatch(batch *recordbatch.Batch, size int) {
 	b := foldBatch{base: storage.Offset(batch.BaseOffset), size: int64(size), unit: len(f.batches)}
 	if producer := batch.ProducerID; !batch.Plain() {
@@ -204,8 +205,7 @@ func (f *fold) keepBatch() { f.batches[f.current].live++ }
 
 func (f *fold) isDead(batch int) bool { return f.batches[f.batches[batch].unit].live == 0 }
 
-// deadBytes returns how many bytes of the log the fold's dead batches take. A batch is dead if none of its records is still
-// needed.
+// deadBytes returns the size in the log of the dead batches in f.batches. A batch is dead if none of its records is still needed.
 func (f *fold) deadBytes() (size int64) {
 	for i := range f.batches {
 		if f.isDead(i) {
@@ -215,11 +215,13 @@ func (f *fold) deadBytes() (size int64) {
 	return size
 }
 
-// deleteDeadBatches deletes the dead batches from the log. Groups commit the same partitions again and again. Most of
-// these records are deleted here, while they are still in pebble's memory. So pebble never writes them to a table.
+// deleteDeadBatches deletes the batches of this chunk from the log if none of their records is still needed. Groups commit the
+// same partitions again and again. Most of these records are deleted here, while they are still in pebble's memory. So pebble
+// never writes them to a table.
 //
-// SingleDelete requires that the key was set only once. Cleaning sets keys again, but only below the fold position. A
-// crash cannot undo the fold and keep the cleaning, because pebble's WAL loses only its end.
+// SingleDelete requires that the key was set only once. Cleaning sets keys again, but only for batches that were already copied
+// to the key table, and such a batch does not come here again. That holds even after a crash: pebble's WAL loses only its end, so
+// a crash cannot undo the copy and keep the later cleaning.
 func (f *fold) deleteDeadBatches(batch *pebble.Batch) error {
 	var buf [logKeySize]byte
 	for i := range f.batches {

@@ -251,7 +251,7 @@ func parseRow(b []byte) (row, error) {
 	return r, nil
 }
 
-// record returns the row as a plain record, even if it was committed in a transaction.
+// record returns the row as a non-transactional record, even if it was committed in a transaction.
 func (r *row) record(key []byte) storage.Record {
 	return storage.Record{Key: key, Value: r.value, Time: time.UnixMilli(r.timestamp).UTC()}
 }
@@ -269,8 +269,9 @@ type meta struct {
 	folded storage.Offset
 	// index is the version of the storage.Index that chose the entity and the class of each row in the key table.
 	index uint64
-	// written is how many bytes the log below the fold position has grown since the latest cleaning. live counts the bytes that
-	// the latest cleaning left in the log. Both only decide when to clean again, so they may be inaccurate.
+	// These sizes are in bytes, and cover the part of the log that has been copied to the key table. The field written is its
+	// growth since the latest cleaning, and live is the size that this cleaning left. Both only decide when to clean again, so
+	// they may be inaccurate.
 	written, live int64
 }
 

@@ -203,8 +203,8 @@ func sizeOfBatches(batches []*recordbatch.Builder) (size int) {
 	return size
 }
 
-// committed is called after a proposal was applied. It queues the proposal's confirmations, and lets the Leader make the next
-// proposal.
+// committed is called after a proposal was applied. It queues the callbacks of the Confirm calls that waited for the proposal,
+// and lets the Leader make the next proposal.
 func (l *Leader) committed(p *proposal, size int) {
 	l.b.committed(p.sets, size, p.began)
 	for _, r := range p.confirmations {

@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/storage/recordbatch"
 )
 
-// orphanKeys selects the keys that have one of the prefixes, and do not sort before from.
+// orphanKeys selects the keys that have one of the prefixes. The field from is an inclusive lower bound for the keys.
 type orphanKeys struct {
 	prefixes [][]byte
 	from     []byte
@@ -76,7 +76,7 @@ func (s *shard) snapshotWithTail(keys orphanKeys) (*pebble.Iterator, []tailOrpha
 	case isFoldCheaper:
 		return nil, nil, s.fold()
 	}
-	s.folding.Lock() // otherwise a fold could delete the batches before the snapshot is taken
+	s.folding.Lock() // otherwise a copy to the key table could delete the log's batches before the snapshot is taken
 	defer s.folding.Unlock()
 	s.mu.Lock()
 	inTail, needsFold := s.tail.durableOrphans(keys, storage.Offset(s.durable.Load()))
@@ -122,8 +122,9 @@ func (s *shard) readFromTail(iter *pebble.Iterator, wanted []tailOrphan) (record
 	return records, nil
 }
 
-// visitOrphans visits the orphans whose keys have a prefix, starting at the key first. It skips tombstones. If a key is both in
-// recent and in the key table, the record in recent wins.
+// visitOrphans visits the orphans (records without an entity) whose keys have a prefix. The argument first is the key at which it
+// starts. It skips tombstones. The argument recent holds records from the log, which override the key table's rows of the same
+// keys.
 func (s *shard) visitOrphans(iter *pebble.Iterator, prefix, first []byte, recent []storage.Located, visit func(storage.Offset, storage.Record) error) error {
 	i, _ := slices.BinarySearchFunc(recent, first, func(r storage.Located, key []byte) int { return bytes.Compare(r.Key, key) })
 	low := rowKey(nil, s.id, nil, storage.Orphan, prefix)

@@ -53,8 +53,8 @@ func (b *Backend) pebbleOptions() *pebble.Options {
 	return o
 }
 
-// writeBehind wraps a file system, so that pebble can open and the shards can update their key tables on a full disk. This works
-// even if the disk's reserve is gone or cannot be used.
+// writeBehind wraps a file system in one that queues writes while the disk is full. Pebble can then still open, and the shards
+// can update their key tables. This works even if the reserved disk space is gone or cannot be used.
 func (b *Backend) writeBehind(fs vfs.FS) *writebehind.FS {
 	return writebehind.Wrap(fs, writebehind.Options{
 		MaxBytes: 16 * b.opts.Space.Unit(), Failed: b.fail, Direct: spacefs.Compaction,

@@ -11,10 +11,10 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// pendingRecords contains the pending records of a shard. It keeps a record's value only until the value is in the key
-// table.
+// pendingRecords contains the records of a shard's open transactions. It keeps a record's value only until the value is in the
+// key table.
 //
-// A fold changes it while it reads the log. If the fold fails, pendingRecords is dropped and read again.
+// The struct is updated while the log is copied to the key table. If the copy fails, the struct is dropped and loaded again.
 type pendingRecords struct {
 	byProducer  map[int64]map[string]*pendingRow // producer → record key → row
 	keyCount    map[string]int                   // record key → number of producers with a pending record
@@ -27,7 +27,7 @@ type pendingRow struct {
 	entity  string
 	class   storage.Class
 	stored  bool // the key table has a row for this producer and key; the row may contain an earlier record
-	changed bool // the current fold has read the record, and has not written it yet
+	changed bool // the record was read from the log, and is not written to the key table yet
 }
 
 func newPendingRecords() *pendingRecords {
@@ -103,7 +103,7 @@ func (p *pendingRecords) load(s *shard, iter *pebble.Iterator) error {
 	return nil
 }
 
-// changedRow is a pending record that the fold has read.
+// changedRow is a pending record that was read from the current chunk of the log.
 type changedRow struct {
 	producer int64
 	key      string
@@ -143,8 +143,8 @@ func (f *fold) removePending(producer int64, key string, p *pendingRow) {
 
 // deletePending deletes the pending records of a key because of a tombstone.
 //
-// The tombstone's batch stays in the log, even if it is superseded. Otherwise the deleted records would still look
-// pending to a reader of the log. Cleaning deletes all of them together.
+// Those records are still in the log, and would look pending to a reader of the log without the tombstone. So the tombstone's
+// batch stays in the log, even if it is superseded. Cleaning later deletes the records and the tombstone together.
 func (f *fold) deletePending(key string) {
 	if f.shard.pending.keyCount[key] == 0 {
 		return
@@ -175,8 +175,8 @@ func (f *fold) endTransaction(control storage.Txn, offset int64) error {
 	return nil
 }
 
-// commitPending makes a pending record the latest of its key, unless there is a later one. Records in the chunk are
-// later than all records in the key table.
+// commitPending makes a pending record the latest of its key, unless the key has a later record. Any record in the part of the
+// log that is being copied is later than all records in the key table.
 func (f *fold) commitPending(producer int64, key string, p *pendingRow, control int64) error {
 	r := p.row
 	if i, inChunk := f.latest[key]; inChunk {
@@ -189,7 +189,7 @@ func (f *fold) commitPending(producer int64, key string, p *pendingRow, control 
 			return err
 		}
 	}
-	if !p.changed { // an earlier fold has read the record, so its value is only in the key table
+	if !p.changed { // the record is from an earlier chunk of the log, so its value must be read from the key table
 		stored, found, err := f.shard.readRow(pendingKey(nil, f.shard.id, []byte(p.entity), p.class, []byte(key), producer))
 		if err != nil {
 			return err
@@ -227,7 +227,7 @@ func (f *fold) writePending(batch *pebble.Batch) error {
 	}
 	for _, p := range f.changedPending {
 		if f.shard.pending.byProducer[p.producer][p.key] != p.pendingRow {
-			continue // not pending any more at the end of the chunk
+			continue // a later record has ended its transaction or deleted its key
 		}
 		key := pendingKey(nil, f.shard.id, []byte(p.entity), p.class, []byte(p.key), p.producer)
 		if err := setRow(batch, key, &p.row); err != nil {
@@ -237,7 +237,7 @@ func (f *fold) writePending(batch *pebble.Batch) error {
 	return nil
 }
 
-// markPendingStored drops the values of the pending records that the fold has written.
+// markPendingStored drops the values of pending records from memory, after they were written to the key table.
 func (f *fold) markPendingStored() {
 	for _, p := range f.changedPending {
 		p.value, p.changed, p.stored = nil, false, true

@@ -27,7 +27,7 @@ func (q *queue[T]) add(v T) {
 	q.mu.Unlock()
 }
 
-// take waits for items and returns all of them. The queue reuses the slice passed as empty for the next items, so the worker can
+// take waits for items and returns all of them. The queue reuses the argument's memory for the next items, so the worker can
 // alternate between two slices. take returns false if the backend has failed, or if the queue is closed and has no items.
 func (q *queue[T]) take(empty []T) ([]T, bool) {
 	q.mu.Lock()

@@ -10,21 +10,24 @@ import (
 
 // keySum is a checksum over the keys of a batch's live records: the sum of their hashes. It detects a wrong Record.Replaces,
 // which would otherwise lose a record. Each record with a value adds its key to the sum of its own batch. If it replaces an
-// earlier record, it also subtracts its key from the sum of that record's batch. A fold recomputes the sum from the batch's
-// remaining records, and skips none of the batch's records if the two sums differ.
+// earlier record, it also subtracts its key from the sum of that record's batch.
+//
+// When a batch is copied to the key table, the sum is computed again from the records that were not replaced. If the two sums
+// differ, the replaced records are copied too.
 type keySum uint64
 
 var keySeed = maphash.MakeSeed()
 
 func sumOf(key []byte) keySum { return keySum(maphash.Bytes(keySeed, key)) }
 
-// countRecord counts a plain record as live in its batch, and the record that it replaces as superseded.
+// countRecord counts a record as live in its batch, and counts the record that it replaces as superseded. The new record must not
+// belong to a transaction.
 func (x *tailIndex) countRecord(b *tailBatch, r *storage.Record, at storage.Offset) {
 	key := sumOf(r.Key)
 	b.live++
-	// A fold must never skip a tombstone, even a replaced one, because a tombstone also deletes pending records. So the
-	// tombstone's key is not added to liveKeys. If a later record claims to replace the tombstone, liveKeys no longer matches the
-	// batch, and the fold skips none of its records.
+	// The copy to the key table must never skip a tombstone, even a replaced one, because a tombstone also deletes pending
+	// records. So the tombstone's key is not added to liveKeys. If a later record claims to replace the tombstone, liveKeys no
+	// longer matches the batch, and the copy skips none of the batch's records.
 	if r.Value != nil {
 		b.liveKeys += key
 	}
@@ -67,14 +70,15 @@ func (x *tailIndex) setSuperseded(b *tailBatch, is bool) {
 	x.reweigh(before, b.weight())
 }
 
-// skips is a snapshot of the superseded records that a fold may skip.
+// skips is a snapshot of the superseded records that need not be copied to the key table.
 type skips struct {
-	batches []tailBatch // in log order; each has replaced records
+	batches []tailBatch // the batches that contain replaced records, in log order
 	records offsetSet
 }
 
-// copySkips takes a snapshot of the records that a fold may skip, and stores it in *into, whose memory it reuses. A record
-// qualifies if it lies below the fold's end (the argument to), and a durable later record has replaced it.
+// copySkips takes a snapshot of the records that need not be copied to the key table. A record qualifies if a durable later
+// record has replaced it. The argument to is the offset at which the copy ends. The snapshot is stored in *into, and reuses its
+// memory.
 func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.batches = into.batches[:0]
 	n, _ := x.search(to)
@@ -86,7 +90,7 @@ func (x *tailIndex) copySkips(into *skips, to, durable storage.Offset) {
 	into.records = offsetSet{x.replaced.first, append(into.records.words[:0], x.replaced.words...)}
 }
 
-// matches reports whether the live records of an uncompressed batch have the keySum want. It leaves out tombstones, and the
+// matches reports whether the keySum of an uncompressed batch equals the given one. The sum leaves out tombstones, and the
 // records that s lists as superseded.
 func (s *skips) matches(batch *recordbatch.Batch, want keySum) bool {
 	var sum keySum
@@ -125,7 +129,7 @@ func (s *offsetSet) add(at storage.Offset) {
 	s.words[word-s.first] |= 1 << (at % wordBits)
 }
 
-// dropBelow frees the words of the bitmap that cover only offsets below at.
+// dropBelow frees the words of the bitmap that lie entirely below the given offset.
 func (s *offsetSet) dropBelow(at storage.Offset) {
 	n := min(max(int64(at/wordBits)-s.first, 0), int64(len(s.words)))
 	s.words, s.first = s.words[n:], s.first+n

@@ -27,8 +27,8 @@ type Restoration struct {
 	fs      vfs.FS
 	dir     string
 	release func() error
-	// keepsStaged keeps Close from deleting the staged folder while the data folder is missing. The staged folder tells Open that
-	// a restore is unfinished. If both folders were missing, Open would create an empty log.
+	// If keepsStaged is set, Close does not delete the staged folder while the data folder is missing. The staged folder tells
+	// Open that a restore is unfinished. If both folders were missing, Open would create an empty log.
 	keepsStaged bool
 	isComplete  bool   // see Continue
 	keepAs      string // see KeepReplaced
@@ -115,9 +115,9 @@ func (r *Restoration) MarkAlone() error {
 	return finishFormat(r.fs, r.Staged())
 }
 
-// Continue declares that the staged folder has all records of the data folder that it replaces. It reports whether that data
-// folder is known to have all acknowledged records. If so, nothing is lost, and Commit does not mark the new folder as restored.
-// The result is false if the data folder belongs to a replica, has lost its last writes, or is still marked as restored.
+// Continue declares that the staged folder has all records of the old data folder. It reports whether the old folder is known to
+// have all acknowledged records. If so, nothing is lost, and Commit does not mark the new folder as restored. The result is false
+// if the old folder belongs to a replica, has lost its last writes, or is still marked as restored.
 func (r *Restoration) Continue() (isComplete bool) {
 	format, err := readFormat(r.fs, r.dir)
 	if err == nil {

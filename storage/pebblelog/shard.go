@@ -48,10 +48,10 @@ type shard struct {
 
 	folding  sync.Mutex // guards meta, disposed, pending and writes to the key table
 	meta     meta
-	disposed int64           // bytes of the disposable records that folds have deleted since the last cleaning
+	disposed int64           // bytes deleted from the key table since the last cleaning, of keys that Options.IsDisposable accepts
 	pending  *pendingRecords // nil if the pending records must first be read from the key table
 
-	cleaning sync.Mutex // guards the log below the fold position; locked before the mutex folding
+	cleaning sync.Mutex // guards the part of the log that was copied to the key table; locked before shard.folding
 }
 
 func newShard(b *Backend, id storage.ShardID) *shard {
@@ -67,7 +67,7 @@ func (s *shard) fence(leader *Leader) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := leader.Err(); err != nil {
-		return err // the caller's term has ended, and the open Log may belong to a later term
+		return err // the caller's term has ended, so it must not close a Log that may belong to a later term
 	}
 	s.log = nil
 	for s.reportedEnd < s.end && s.b.err() == nil && leader.Err() == nil {
@@ -76,8 +76,8 @@ func (s *shard) fence(leader *Leader) error {
 	return cmp.Or(s.b.err(), leader.Err())
 }
 
-// ensureLoaded loads the shard if necessary. It does not lock shard.opening if the shard is already loaded, because the holder of
-// that lock may be waiting for Apply.
+// ensureLoaded loads the shard if necessary. It does not lock shard.opening if the shard is already loaded. Otherwise it could
+// deadlock: Apply calls ensureLoaded, and Open may hold that lock while it waits for Apply.
 func (s *shard) ensureLoaded() error {
 	if s.loaded.Load() {
 		return nil
@@ -107,8 +107,8 @@ func (s *shard) load() error {
 	s.durable.Store(int64(end))
 	s.folding.Lock()
 	defer s.folding.Unlock()
-	// Copy the rest of the log to the key table here, without counting it in Backend.tails. If it were counted, foldLoop would
-	// work on this shard too, and would end the process if the shard is unreadable.
+	// Copy the remaining records to the key table now, and do not add their size to Backend.tails. Otherwise foldLoop would also
+	// try to copy them, and would end the process if the shard is unreadable.
 	if err := s.foldTail(end, end, tailBytes); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ type Stats struct {
 	Tail   int64 // bytes of log that are missing in the key table, counted like Options.FoldBytes
 	Folds  Work
 	Cleans Work
-	Rows   int64 // records that folds have written to the key table
+	Rows   int64 // records that were copied from the log to the key table
 
 	Disk uint64 // size of the data folder
 }

@@ -14,7 +14,7 @@ import (
 // Guarded by shard.mu.
 type tailIndex struct {
 	index    func(key []byte) (entity []byte, class storage.Class)
-	folded   storage.Offset // the offset at which the tail begins, as set by dropFolded
+	folded   storage.Offset // the log below this offset has been copied to the key table; set by dropFolded
 	entities tailEntities
 	orphans  *orphanTree
 	// readBytes is the uncompressed size of the large batches that were decompressed to read orphans from them. See
@@ -25,8 +25,9 @@ type tailIndex struct {
 	batches  []tailBatch // in log order, including those that are not committed yet
 	replaced offsetSet   // the records that later ones have named in Record.Replaces
 
-	// superseded contains the base offsets of the batches that the current write set has superseded. Followers get them
-	// with the write set, so that they need not look at the records. It stays empty unless replicated is set.
+	// superseded contains the base offsets of the batches that the shard's newest records have superseded. The leader sends the
+	// list to the followers with those records, so that followers need not inspect the records. The list stays empty unless the
+	// field replicated is set.
 	superseded []storage.Offset
 	replicated bool
 
@@ -34,10 +35,11 @@ type tailIndex struct {
 	total  *totalWeight   // the total of all shards
 	old    storage.Offset // the durable end at the latest call of foldOld
 
-	lastFound int // the index in batches of batchOf's latest result; its next call tries it first
+	lastFound int // caches batchOf's latest result, as an index into x.batches
 }
 
-// tailBatch describes a batch in the tail. There can be one for each commit, so it is small and has no pointers.
+// tailBatch describes a batch of the log that is not in the key table yet. There can be one for each commit, so the struct is
+// small and has no pointers.
 type tailBatch struct {
 	base storage.Offset
 	// replacedAt is the offset after the latest record that has replaced a record of this batch, or 0.
@@ -47,7 +49,7 @@ type tailBatch struct {
 	liveKeys keySum
 	live     int32
 
-	names int32 // the number of steps and orphans in the batch; each may take memory in the tailIndex
+	names int32 // the number of Appends and of records without an entity; each may take memory in the tailIndex
 
 	// The following fields are set when the batch is committed.
 	records  int32
@@ -95,9 +97,9 @@ func (x *tailIndex) addRecord(r *storage.Record, at storage.Offset, beginsStep b
 	}
 }
 
-// committed records the sizes of a batch when the batch is written to pebble. Up to mostDeferred of its bytes may then wait
-// longer for their copy to the key table. Before this call, the batch counts against no size limit, because it cannot be copied
-// yet.
+// committed stores the sizes of a batch when the batch is written to pebble. The argument mostDeferred limits how many of the
+// batch's bytes may have their copy to the key table deferred. Before this call, the batch counts against no size limit, because
+// it cannot be copied yet.
 func (x *tailIndex) committed(base storage.Offset, records, size, stored int32, mostDeferred int64) {
 	b := &x.batches[len(x.batches)-1]
 	if b.base != base {
@@ -111,7 +113,7 @@ func (x *tailIndex) committed(base storage.Offset, records, size, stored int32, 
 	x.reweigh(weight{}, b.weight())
 }
 
-// sizeBelow returns about how many bytes a fold up to an offset reads.
+// sizeBelow estimates how many bytes must be read to copy the log to the key table, up to the given offset.
 func (x *tailIndex) sizeBelow(to storage.Offset) (size int64) {
 	n, _ := x.search(to)
 	for i := range n {
@@ -121,7 +123,8 @@ func (x *tailIndex) sizeBelow(to storage.Offset) (size int64) {
 	return size
 }
 
-// dropFolded removes everything below the fold position, which is the end of a batch.
+// dropFolded forgets the records that have been copied to the key table. The argument is the offset at which the copy ended,
+// which is the end of a batch.
 func (x *tailIndex) dropFolded(folded storage.Offset) {
 	x.entities.dropBelow(folded)
 	x.dropOrphansBelow(folded)
@@ -141,11 +144,12 @@ func (x *tailIndex) search(base storage.Offset) (int, bool) {
 	return slices.BinarySearchFunc(x.batches, base, func(b tailBatch, base storage.Offset) int { return cmp.Compare(b.base, base) })
 }
 
-// dropUncommitted forgets the steps at or after the offset from. The records that these steps have replaced are live again. It
-// also forgets which entities have records in the tail, so the whole tail must be copied to the key table before the next Load.
+// dropUncommitted forgets the records at or after the given offset. The records that they have replaced are live again. It also
+// forgets which entities have records that are not in the key table yet. So all of those records must be copied there before the
+// next Load.
 func (x *tailIndex) dropUncommitted(from storage.Offset) {
 	n, _ := x.search(from)
-	x.batches = x.batches[:n] // the dropped batches have no weight to subtract
+	x.batches = x.batches[:n] // uncommitted batches do not count in x.weight, so it stays the same
 	for i := range x.batches {
 		b := &x.batches[i]
 		b.countsLive = false

@@ -12,8 +12,8 @@ import (
 // value is empty.
 type tailEntities struct {
 	latest map[uint64]storage.Offset
-	// added holds new entries in log order. The next lookup moves them to the map latest. Lookups are rare, and a write to a
-	// large map would cost each commit several cache misses.
+	// added holds new entries in log order, until the next lookup moves them to tailEntities.latest. Writing directly to that
+	// large map would cost each commit several cache misses, and lookups are rare.
 	added []entityBatch
 }
 

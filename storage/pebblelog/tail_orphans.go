@@ -16,7 +16,7 @@ type tailOrphan struct {
 	batch, lastOffset storage.Offset
 	size              int32
 	isPlain           bool
-	hasEarlier        bool // the tail may have another record of the key
+	hasEarlier        bool // an earlier record of the key may also wait to be copied to the key table
 }
 
 // orphanTree holds the orphans that are not in the key table yet, sorted by key.
@@ -76,7 +76,7 @@ const (
 	// maxTailRead limits the bytes that one read takes directly from the log. Above it, it is cheaper to copy the records to the
 	// key table first.
 	maxTailRead = 4 << 20
-	// minTailRead is the least that one orphan counts against maxTailRead, because each may need a seek.
+	// minTailRead is the minimum number of bytes that each record counts against maxTailRead, because each may need a seek.
 	minTailRead = 1 << 10
 	// readsPerFold is a ratio of costs. Copying records from the log to the key table costs about readsPerFold times as much as
 	// decompressing them once.

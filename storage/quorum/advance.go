@@ -100,7 +100,7 @@ func (r *Replica) receive(m *pb.Message, n *note) error {
 // following holds the information that this node has received from leaders as a follower.
 type following struct {
 	heardAt instant
-	ledAt   instant         // when this node last led; the time in which it led does not count towards pause
+	ledAt   instant         // when this node last led; the field pause excludes its time as the leader
 	pause   longestDelay    // the longest recent gap between two messages from a leader
 	space   diskspace.Level // the disk usage of the leader or of a majority of the voters, whichever is worse
 	// committed is the leader's commit index. cut is an index up to which all members have stored the log. Both come from the

@@ -140,8 +140,8 @@ func (r *Replica) completeWrites(writes []write) error {
 	return nil
 }
 
-// supersedesAck reports whether the first message in later makes the first message in earlier redundant. That is possible only if
-// both are acknowledgements of appended entries.
+// supersedesAck compares the first messages of two lists. It reports whether the later message makes the earlier one redundant.
+// That is possible only if both are acknowledgements of appended entries.
 func supersedesAck(later, earlier []*pb.Message) bool {
 	return len(later) > 0 && len(earlier) > 0 && isAck(later[0]) && isAck(earlier[0]) && later[0].GetTo() == earlier[0].GetTo() &&
 		later[0].GetTerm() == earlier[0].GetTerm() && later[0].GetIndex() >= earlier[0].GetIndex()
