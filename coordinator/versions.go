@@ -30,7 +30,8 @@ func (n *Node) upgradable() []*upgrade.Shard {
 	return all
 }
 
-// upgradeShard returns a shard in the form that package upgrade needs. setVersion runs between two steps of the shard.
+// upgradeShard returns a shard in the form that package upgrade needs. The shard calls setVersion between two calls of its state
+// machine.
 func upgradeShard[Req, Rec, Resp, Eff any](
 	id storage.ShardID, s shards.Shard[Req, Rec, Resp, Eff], setVersion func(machine.Machine[Req, Rec, Resp, Eff], upgrade.Finalized),
 ) *upgrade.Shard {
@@ -56,8 +57,8 @@ func upgradeShard[Req, Rec, Resp, Eff any](
 	}
 }
 
-// transactionVersion is the transaction.version that transactions use. It is the finalized one, or the one in the
-// settings if that is lower.
+// transactionVersion returns the transaction.version that transactions use. That is the level in f, or the configured level if
+// that is lower. A configured level below 1 counts as 1.
 func (n *Node) transactionVersion(f upgrade.Finalized) int16 {
 	return min(max(1, n.o.Txn.TransactionVersion), f.Levels[metadataversion.TransactionVersion])
 }
@@ -73,7 +74,8 @@ func (n *Node) groupConfigOf(i int) group.Config {
 	return c
 }
 
-// configureGroups passes the current settings to the machine of a shard, if the shard is open.
+// configureGroups passes the current settings to m, the state machine of the i-th shard. It does nothing if the shard is not
+// open.
 func (n *Node) configureGroups(i int, m shards.GroupMachine) {
 	if open, is := m.(*group.Machine); is {
 		open.Configure(n.groupConfigOf(i))
@@ -83,11 +85,11 @@ func (n *Node) configureGroups(i int, m shards.GroupMachine) {
 // checkServed refuses the heartbeat of a consumer group while group.version is 0.
 func (n *Node) checkServed(req group.Request) error {
 	switch r := req.(type) {
-	case group.Join: // the application has changed to the classic protocol
+	case group.Join: // the application now uses the classic protocol, so its group is no longer unserved
 		n.unservedGroups.remove(r.Group)
 	case group.ConsumerHeartbeat:
 		err := n.Versions.CheckConsumerGroups()
-		if err != nil && r.MemberEpoch >= 0 { // a member that is only leaving does not put its group into Unserved
+		if err != nil && r.MemberEpoch >= 0 { // do not list the group in Unserved for a member that is leaving
 			n.unservedGroups.add(r.Group)
 		}
 		return err

@@ -8,8 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// listeners are signaled when a group's state or members change. Without listeners, each step of a shard costs only one
-// atomic load.
+// listeners holds the callers that wait for a change of a group's state or members. While there are none, the check after each
+// call of the shard's state machine costs only one atomic load.
 type listeners struct {
 	count   atomic.Int32
 	mu      sync.Mutex
@@ -51,7 +51,8 @@ func (n *Node) Watch(id string) (changed <-chan struct{}, stop func()) {
 	}
 }
 
-// stepped is called by a shard after each step, under its lock. m is nil if the shard has dropped its machine.
+// stepped signals the listeners of the groups that have changed. A shard calls it under the shard's lock, after each call of its
+// state machine m. If the shard has dropped its state machine, m is nil, and stepped signals all listeners.
 func (ws *listeners) stepped(m *group.Machine) {
 	if ws.count.Load() == 0 {
 		return

@@ -38,9 +38,9 @@ func (n *Node) groupOwner(id string) (isOwn, isMoving bool, err error) {
 	return isOwn, isMoving, err
 }
 
-// checkNoNames fails if any shard's log contains groups or transactional ids, or kcoord's private records about them. It protects
-// a node that only watches the broker's groups. Such a node could not serve the clients of the stored groups and ids, and would
-// end their transactions without markers.
+// checkNoNames fails if any shard's log contains groups or transactional ids, or kcoord's private records about them. A node with
+// Options.WatchOnly must not start on such logs, because it only watches the broker's groups. It could not serve the clients of
+// the stored groups and ids, and it would end the stored transactions without writing their markers.
 func checkNoNames(o Options) error {
 	for _, id := range o.shardIDs() {
 		log, err := o.Backend.Open(id, func(storage.Offset, error) {})

@@ -13,11 +13,11 @@ type workers struct {
 	closed  bool
 }
 
-// maxIdleWorkers limits the idle goroutines that are kept for reuse. A new goroutine would have to grow its stack several times,
-// which costs about as much as its work.
+// maxIdleWorkers limits the idle goroutines that are kept for reuse. Reuse pays off because a new goroutine has to grow its stack
+// several times. That growth costs about as much as the work that the goroutine does.
 const maxIdleWorkers = 64
 
-// job is the message that makes an idle goroutine the worker for a key. It contains the key and the first function to run.
+// job is a message to an idle goroutine. It tells the goroutine to become the worker for key, and to run f first.
 type job struct {
 	key workerKey
 	f   func()
@@ -29,8 +29,7 @@ type workerKey struct {
 	group string
 }
 
-// run queues the function f for the worker of a key. After close, run calls f directly instead, unless that key's worker is still
-// running.
+// run queues f for the worker of a key. If close has been called and the key has no running worker, run calls f directly.
 func (w *workers) run(key workerKey, f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -17,7 +17,7 @@ type Shard struct {
 	Entity func(key []byte) (entity string, ok bool)
 	// Rewrite asks the shard's state machine to replace stored records.
 	Rewrite func(r machine.Rewrite, reply func(machine.Rewritten, error))
-	// SetVersion sets the version in which the next steps write records.
+	// SetVersion sets the version in which the shard writes records from now on.
 	SetVersion func(Finalized)
 }
 

@@ -18,7 +18,7 @@ import (
 // ErrOtherLog means that a checkpoint was not taken from this log: some of its records are missing from the log, or differ there.
 var ErrOtherLog = errors.New("the checkpoint was not taken from it")
 
-// stoppedLog is a backend that no coordinator uses.
+// stoppedLog is a storage backend on which no coordinator is running.
 type stoppedLog interface {
 	storage.Backend
 	storage.Compactor
@@ -28,8 +28,8 @@ type stoppedLog interface {
 // Undo sets the current log back to the version of the checkpoint, and puts back the data that downgrades have removed since the
 // checkpoint. All other changes stay. The argument shards lists the checkpoint's shards of groups and transactional ids.
 //
-// If hasOldTxns is true, Undo has put back deleted transactional ids, and the caller must treat the log as a restored one. Undo
-// is not atomic, so pass a copy of the log as current.
+// If hasOldTxns is true, Undo has put back deleted transactional ids, and the caller must treat the log as if it were restored
+// from a backup. Undo is not atomic, so the argument current should be a copy of the log.
 func Undo(current, checkpoint stoppedLog, index storage.Index, shards map[storage.ShardID]metadataversion.Log) (hasOldTxns bool, err error) {
 	now, nowErr := readLedger(current)
 	before, err := readLedger(checkpoint)
@@ -46,7 +46,7 @@ func Undo(current, checkpoint stoppedLog, index storage.Index, shards map[storag
 	for id, log := range shards {
 		records, err := u.lostRecords(id, log)
 		if err == nil {
-			steps := slices.Collect(slices.Chunk(records, 1)) // one step for each record, because all records of a step share one time
+			steps := slices.Collect(slices.Chunk(records, 1)) // append each record alone, because records appended together share one timestamp
 			err = wait.Store(context.Background(), current.Open, id, steps...)
 		}
 		if err != nil {
@@ -62,7 +62,7 @@ type undo struct {
 	index               storage.Index
 
 	classicOnly *metadataversion.Rewriter   // the rewriter for group.version 0
-	possible    []*metadataversion.Rewriter // one for each version, because the ledger names only the latest downgrade
+	possible    []*metadataversion.Rewriter // one for each version, because the targets of earlier downgrades are not stored
 	latest      *metadataversion.Rewriter   // for the latest downgrade since the checkpoint; nil if there was none
 	hasOldTxns  bool
 }
@@ -125,7 +125,8 @@ func (s shardRecords) continues(earlier shardRecords) bool {
 	return s.end >= earlier.end
 }
 
-// lostRecords returns the checkpoint's records that a downgrade has changed or deleted, and that nothing else has changed.
+// lostRecords returns the records of the checkpoint that Undo must put back. A downgrade has changed or deleted each of them, and
+// there has been no other change to it since the checkpoint.
 func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []storage.Record, err error) {
 	now, nowErr := readShard(u.current, id)
 	before, err := readShard(u.checkpoint, id)
@@ -144,11 +145,11 @@ func (u *undo) lostRecords(id storage.ShardID, log metadataversion.Log) (lost []
 		_, isOfConsumerGroup := u.consumerGroupOf(id, log, old.Key)
 		isLost := false
 		switch {
-		case now.hasPending[key]: // putting the record back would hide an open transaction's offset
-		case exists && at < u.now.Restored[id]: // putting it back would revive a producer that a restore has fenced
+		case now.hasPending[key]: // the checkpoint's record would hide the offset of an open transaction
+		case exists && at < u.now.Restored[id]: // the checkpoint's record would revive a producer that a restore has fenced
 		case exists:
 			isLost = u.isRewritten(log, old, now.byOffset[at].Value)
-		case isOfConsumerGroup: // removed members must not return, because others may have had their partitions since
+		case isOfConsumerGroup: // do not restore removed members: other members may have owned their partitions since
 		case u.latest != nil && u.latest.Rewrite(nil, log, old.Key, old.Value).Action == metadataversion.Delete:
 			isLost = true
 			u.hasOldTxns = u.hasOldTxns || log == metadataversion.TransactionsLog
@@ -184,7 +185,8 @@ func (u *undo) checkWholeGroups(id storage.ShardID, log metadataversion.Log, now
 	return nil
 }
 
-// consumerGroupOf returns the group of a key, if a downgrade to group.version 0 deletes that key.
+// consumerGroupOf returns the consumer group that a record's key belongs to. It recognizes the keys of consumer groups by the
+// fact that a downgrade to group.version 0 deletes them. For other keys, ok is false.
 func (u *undo) consumerGroupOf(id storage.ShardID, log metadataversion.Log, key []byte) (group string, ok bool) {
 	if u.classicOnly.Rewrite(nil, log, key, nil).Action != metadataversion.Delete {
 		return "", false
@@ -219,8 +221,8 @@ func (u *undo) writeLedger() error {
 	}
 	l := u.now.with(f)
 	l.Rewrite, l.Last, l.Pending = nil, u.before.Last, nil
-	// The new ledger record keeps the old one's timestamp, because the latest timestamp in a log marks the time up to which the
-	// log is complete.
+	// The ledger is the record with the finalized version. Give the new record the timestamp of the old one, because the latest
+	// timestamp in a log marks the time up to which the log is complete.
 	var written time.Time
 	readErr := u.current.Latest(LedgerShard, func(_ storage.Offset, r storage.Record) error {
 		written = r.Time

@@ -36,10 +36,10 @@ type Versions struct {
 
 	closing   context.Context // done when Close is called
 	close     context.CancelFunc
-	rewriting sync.WaitGroup // the rewrite in the background
+	rewriting sync.WaitGroup // waits for the goroutine that rewrites the records for a new version
 
 	mu      sync.Mutex
-	ledger  *ledger // as stored
+	ledger  *ledger // a copy of the stored record with the finalized version
 	waiting int     // see RewriteStatus
 	problem string
 }
@@ -70,7 +70,8 @@ func Open(o Options) (*Versions, error) {
 	return v, nil
 }
 
-// firstVersion returns the latest version that all nodes know. If CheckVersion accepts none, it returns the latest one.
+// firstVersion returns the latest version that all nodes know. If CheckVersion accepts no version, firstVersion returns
+// metadataversion.Latest.
 func (v *Versions) firstVersion() Finalized {
 	for version := metadataversion.Latest; version > 0; version-- {
 		if f := (Finalized{Version: version, Levels: metadataversion.Defaults(version), Epoch: 1}); v.checkVersion(f.Target()) == nil {
@@ -90,8 +91,8 @@ func (v *Versions) checkVersion(to metadataversion.Target) error {
 	return nil
 }
 
-// Start sets the shards and continues a rewrite that an earlier process did not finish. It must be called before all
-// other methods except Finalized.
+// Start gives v the shards whose version it manages. If an earlier process did not finish rewriting their records for a new
+// version, Start resumes that rewrite. It must be called before all other methods except Finalized.
 func (v *Versions) Start(shards []*Shard) {
 	v.shards = shards
 	if v.RewriteStatus().Running {
@@ -105,7 +106,8 @@ func (v *Versions) Close() {
 	v.rewriting.Wait()
 }
 
-// term is implemented by a backend that works only while its node leads the quorum.
+// term is implemented by a replicated backend, which works only while its node leads the quorum. Err returns an error once the
+// backend has stopped working.
 type term interface{ Err() error }
 
 func (v *Versions) isClosing() bool {
@@ -116,8 +118,9 @@ func (v *Versions) isClosing() bool {
 // Finalized returns the version in which records are written now.
 func (v *Versions) Finalized() Finalized { return *v.finalized.Load() }
 
-// finalize stores the target version of a change, together with the rewrite r if the change needs one. Then it switches the
-// shards to that version, and starts the rewrite.
+// finalize stores the target version of a change, and switches the shards to that version. The argument r describes how to
+// rewrite the existing records, or is nil if they need no rewrite. finalize stores r together with the version, and starts the
+// rewrite last.
 func (v *Versions) finalize(c Change, r *Rewrite) error {
 	v.mu.Lock()
 	before := v.Finalized()
@@ -137,7 +140,7 @@ func (v *Versions) finalize(c Change, r *Rewrite) error {
 	return nil
 }
 
-// setVersion sets the version in which shards write records from their next step on.
+// setVersion sets the version in which all shards write records from now on.
 func (v *Versions) setVersion(f Finalized) {
 	for _, s := range v.shards {
 		s.SetVersion(f)

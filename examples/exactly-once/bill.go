@@ -42,8 +42,9 @@ func bill(ctx context.Context, broker, id string, limit int) error {
 		}
 		writeErr := session.ProduceSync(ctx, invoicesFor(fetches.Records())...).FirstErr()
 
-		// End commits the invoices and the orders' offsets together. It sends the member id and the generation with the
-		// offsets, so that the coordinator can refuse an instance that has been replaced. Ctrl-C must not interrupt it.
+		// session.End commits the invoices and the orders' offsets together. It sends the member id and the generation with the
+		// offsets, so that the coordinator can refuse an instance that has been replaced. The call ignores the cancellation of
+		// ctx, because Ctrl-C must not interrupt a commit.
 		committed, endErr := session.End(context.WithoutCancel(ctx), kgo.TransactionEndTry(writeErr == nil))
 		if err := errors.Join(writeErr, endErr); err != nil {
 			return fmt.Errorf("cannot commit the invoices: %w", err)

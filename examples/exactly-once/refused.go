@@ -57,7 +57,7 @@ func billWithoutMember(ctx context.Context, broker string, limit int) error {
 	return app.commit(ctx, "", -1)
 }
 
-// instance runs one transaction, step by step.
+// instance is an instance of the application that runs one transaction. The caller triggers each phase of the transaction.
 type instance struct {
 	*kgo.Client
 	id     string

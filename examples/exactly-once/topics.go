@@ -36,7 +36,7 @@ func setup(ctx context.Context, broker string) error {
 func count(ctx context.Context, broker string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.ConsumeTopics(invoicesTopic),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords()) // the topic ends with the marker of a transaction
+		kgo.KeepControlRecords()) // the last record is a transaction marker, and the loop below must see it to stop
 	if err != nil {
 		return err
 	}

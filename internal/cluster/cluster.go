@@ -176,9 +176,8 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 	case err != nil:
 		return nil, err
 	case len(first.brokers) == 1:
-		// Metadata lists only one broker. But the FindCoordinator request may reach a different broker than the Metadata request
-		// did, and that broker's answer may be stale. So accept the answer only if the listed broker is the only coordinator in
-		// it.
+		// Metadata lists only one broker. But FindCoordinator may reach a different broker than Metadata did, and get a stale
+		// answer there. So accept its answer only if it names no coordinator other than the listed broker.
 		isOther := func(f kmsg.FindCoordinatorResponseCoordinator) bool {
 			return f.ErrorCode == 0 && f.NodeID != first.brokers[0].NodeID
 		}
@@ -200,7 +199,7 @@ func (c *Client) locate(ctx context.Context, kind entity.Kind, ids []string, r r
 		found    coordinators
 	}
 	all, err := poll(ctx, c, brokers, r, func(ctx context.Context, node int32) (dated, error) {
-		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // read the view first, so that the coordinators are at least as new
+		v, err := c.viewAt(ctx, node, entity.Topic(kind)) // read the metadata first, so that the answer of find is at least as new
 		if err != nil {
 			return dated{}, err
 		}

@@ -53,8 +53,8 @@ type describedGroup struct {
 	message  *string
 }
 
-// isShown reports whether the group exists with the requested type. Before Kafka 4.0, DescribeGroups reports a missing group with
-// the state Dead instead of an error.
+// isShown reports whether the group exists with the requested type. Before Kafka 4.0, DescribeGroups returns no error for a
+// missing group, but the state Dead.
 func (d describedGroup) isShown() bool { return d.code == 0 && d.State != "Dead" }
 
 func (d describedGroup) hasMessage(suffix string) bool {

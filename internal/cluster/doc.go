@@ -5,13 +5,14 @@
 //
 // A broker that has lost contact with the controller keeps answering. It still claims to lead its partitions, and shows their old
 // contents, while another broker accepts writes. So each call asks up to three brokers for the leader. If their answers differ,
-// the one with the highest leader epochs counts. No route is cached, so a response includes all that was acknowledged before the
+// the answer with the highest leader epochs wins. No route is cached, so a response includes all that was acknowledged before the
 // call.
 //
-// At least two brokers must answer, unless the cluster has only one. In a cluster of two brokers, kcoord cannot tell a dead
-// broker from a new leader that it cannot reach. Topic, Locate and Confirm then accept one answer, so that new groups can start.
-// Coordinator and Leader fail, because moves between kcoord and the broker rely on their answers.
+// At least two brokers must answer, unless the cluster has only one. If one broker of two is silent, kcoord cannot tell whether
+// that broker is dead, or is a new leader that kcoord cannot reach. Topic, Locate and Confirm then accept one answer, so that new
+// groups can start. Coordinator and Leader fail, because kcoord relies on their answers when it takes over a group or
+// transactional id, or gives one back to the broker.
 //
-// The packages below this one also ask the brokers, log in there, or judge their answers. Of the other folders in internal, it
-// may import model, net, panics, text and wait.
+// The subpackages also query the brokers, log in to them, or interpret their answers. Of the other folders in internal, it may
+// import model, net, panics, text and wait.
 package cluster

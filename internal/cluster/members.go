@@ -52,7 +52,7 @@ func classicMembership(from *kmsg.DescribeGroupsResponseGroup) Membership {
 		member := ClassicMember(m)
 		member.Reads = ClassicReader(from.ProtocolType, m.ProtocolMetadata, m.MemberAssignment)
 		if from.ProtocolType == consumerProtocol && from.State != "Stable" {
-			member.Reads.MayReadAny = false // a rebalance hides the subscriptions, so the last assignment stands in for them
+			member.Reads.MayReadAny = false // the broker hides subscriptions during a rebalance, so rely on the member's last assignment
 		}
 		g.Members = append(g.Members, member)
 	}

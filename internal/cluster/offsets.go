@@ -38,9 +38,9 @@ type Fetched struct {
 type Stability bool
 
 const (
-	// IgnorePending returns the offsets from before the transaction.
+	// IgnorePending returns the committed offsets, and ignores the pending offsets of open transactions.
 	IgnorePending Stability = false
-	// RequireStable makes the fetch fail with kerr.UnstableOffsetCommit if the open transaction would replace an offset.
+	// RequireStable makes the fetch fail with kerr.UnstableOffsetCommit if an open transaction would replace a committed offset.
 	RequireStable Stability = true
 )
 
@@ -92,15 +92,16 @@ func PendingPartitions(ctx context.Context, broker kmsg.Requestor, id string) (p
 	return pending, nil
 }
 
-// CheckNoneHidden checks whether FetchOffsets has omitted some offsets only because kcoord's account may not see their topics. If
-// so, it fails with kerr.TopicAuthorizationFailed. The list missing must be sorted.
+// CheckNoneHidden takes the offsets that the caller expected for a group, but that FetchOffsets did not return. It fails with
+// kerr.TopicAuthorizationFailed if kcoord's account may not see the topic of one of them, because the broker omits such offsets.
+// The argument missing must be sorted.
 func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, missing []Offset, s Stability) error {
 	if len(missing) == 0 {
 		return nil
 	}
 	req := fetchRequest([]string{id}, s)
 	for i, o := range missing {
-		if i == 0 || o.Topic != missing[i-1].Topic { // one partition is enough to test the right on its topic
+		if i == 0 || o.Topic != missing[i-1].Topic { // one partition per topic is enough, because ACLs apply to whole topics
 			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
 			req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
 		}
@@ -109,7 +110,7 @@ func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, miss
 	if err != nil {
 		return err
 	}
-	return fetchError(answers[0], kerr.UnknownTopicOrPartition.Code) // a deleted topic has no offsets to hide
+	return fetchError(answers[0], kerr.UnknownTopicOrPartition.Code) // ignore deleted topics, which have no offsets
 }
 
 func fetchRequest(ids []string, s Stability) *kmsg.OffsetFetchRequest {
@@ -141,7 +142,8 @@ func sendFetch(ctx context.Context, broker kmsg.Requestor, req *kmsg.OffsetFetch
 	return answers, nil
 }
 
-// readOffsets fails if any partition has an error, because a partial list would look like a deletion.
+// readOffsets returns the offsets in a group's answer. It fails if any partition has an error, because the caller would mistake
+// the missing offsets for deleted ones.
 func readOffsets(answer *kmsg.OffsetFetchResponseGroup) Fetched {
 	if err := fetchError(answer); err != nil {
 		return Fetched{Err: err}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// A poll asks askedAtOnce brokers, and replaces those that fail, up to maxAsked in all.
+	// A poll first asks askedAtOnce brokers. For each broker that fails, it asks another one, up to maxAsked brokers in all.
 	askedAtOnce, maxAsked = 3, 8
 	// After its first answer, a poll waits up to secondWait for the second answer, and then up to thirdWait for the third.
 	secondWait, thirdWait = time.Second, 250 * time.Millisecond

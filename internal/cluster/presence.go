@@ -66,8 +66,7 @@ func (p Presence) Description() Description { return Description{Type: p.Type, G
 // Depth selects the types of groups whose members a look-up must find. Each further type can cost one request.
 type Depth uint8
 
-// Each depth includes the earlier ones.
-// At any depth, the look-up finds out whether the group exists.
+// Each Depth also finds the members that the depths before it find. At any Depth, a look-up finds out whether the group exists.
 const (
 	ClassicMembers Depth = iota
 	ConsumerMembers
@@ -79,8 +78,8 @@ type Query struct {
 	Depth Depth
 	// WithRights asks for the account's rights on classic groups and consumer groups.
 	WithRights bool
-	// ProbesConsumers selects the groups for which the caller needs Presence.LacksConsumers. Its argument p is the result of the
-	// first request. The field may be nil.
+	// ProbesConsumers reports whether the caller needs Presence.LacksConsumers for a group. The argument p is the group's result
+	// from the first request, DescribeGroups. ProbesConsumers may be nil.
 	ProbesConsumers func(id string, p Presence) bool
 }
 
@@ -148,7 +147,7 @@ func (p *Presence) apply(groupType string, answer describedGroup) {
 	case answer.isShown():
 		answer.LacksConsumers = p.LacksConsumers
 		*p = answer.Presence
-	case code == 0, code == kerr.InvalidGroupID.Code: // not this type; only a classic group can have the empty name
+	case code == 0, code == kerr.InvalidGroupID.Code: // no group of this type has the id; an empty id is invalid except for classic groups
 	case code == kerr.GroupIDNotFound.Code:
 		// Only the error message distinguishes a missing group from a group of another type.
 		if answer.hasMessage(" is not a classic group.") {
@@ -157,7 +156,7 @@ func (p *Presence) apply(groupType string, answer describedGroup) {
 		p.isMissing = groupType == ClassicGroup && answer.hasMessage(" not found.")
 	case code == kerr.TopicAuthorizationFailed.Code && groupType != ClassicGroup:
 		*p = Presence{Type: groupType, HidesMembers: true, LacksConsumers: p.LacksConsumers}
-	case code == kerr.UnsupportedVersion.Code && groupType != ClassicGroup: // Kafka announces an API even if its feature is off
+	case code == kerr.UnsupportedVersion.Code && groupType != ClassicGroup: // Kafka lists an API in ApiVersions even if its feature is off
 		if groupType == ConsumerGroup {
 			p.LacksConsumers = true
 		}

@@ -40,7 +40,8 @@ type Replicas struct {
 	Silent []int32
 	// SilentReason tells why the first broker in Silent does not answer.
 	SilentReason string
-	// Risks is nil while a broker is silent or out of sync.
+	// Risks lists the partitions that a broker's restart may make unavailable. It is nil while Silent or OutOfSync lists a
+	// broker.
 	Risks *RestartRisks
 }
 

@@ -12,8 +12,8 @@ import (
 // AnyBroker is the node id for requests that every broker can answer.
 const AnyBroker int32 = -1
 
-// ClientID is in the header of a Sender's requests. They may reach a broker through its sidecar, which must forward
-// them to that broker unchanged. The id proves nothing by itself; see package nodekey.
+// ClientID is the client id in the requests of a Sender. If such a request passes through a sidecar, the sidecar must forward it
+// to its broker unchanged. Any client can use this id, so it does not prove that kcoord sent the request; see package nodekey.
 const ClientID = "kcoord-to-broker"
 
 // Sender sends requests to the brokers with kcoord's account. It is safe for concurrent use.
@@ -35,9 +35,9 @@ type Brokers interface {
 // ErrUnsupported means that a broker does not have an API.
 var ErrUnsupported = errors.New("the broker does not support the request")
 
-// ErrBehindKcoord means that another kcoord coordinates the groups, so this one must not watch them through __consumer_offsets.
-// That topic contains at most the delayed copies of offsets that the other kcoord writes. The copies name no members, and look
-// like the commits of a tool.
+// ErrBehindKcoord means that another kcoord coordinates the groups, so this kcoord must not watch them through
+// __consumer_offsets. At most, that topic contains copies of the offsets, which the other kcoord writes with a delay. These
+// copies name no members, so they look like the commits of an admin tool.
 var ErrBehindKcoord = errors.New("a kcoord sidecar or gateway answers for the brokers, and only it has the exact history")
 
 // NotSent is the error of a request that has not left kcoord, for example because no connection could be made.

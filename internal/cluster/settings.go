@@ -130,7 +130,8 @@ func readSettings(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigRe
 	all := make(map[string]KnownSettings, len(resources))
 	switch {
 	case err != nil:
-		// A Kafka error code in err can only come from a failed login. So it does not count as a refusal to show the settings.
+		// If err contains a Kafka error code, that code comes from a failed login, and not from DescribeConfigs. So the code does
+		// not mean that the broker refuses to show its settings.
 		for _, resource := range resources {
 			all[resource] = KnownSettings{Err: err, IsRefused: errors.Is(err, ErrUnsupported)}
 		}

@@ -19,7 +19,8 @@ const maxCachedSettings = 1 << 14
 // request. The cache also keeps refusals, because brokers log each denied request. Calls share an entry only if they ask for the
 // same list of setting names.
 type SettingsCache struct {
-	// RetryAfter limits how long the cache keeps a failure that is not a refusal. With 0, the next call asks again.
+	// RetryAfter limits how long the cache keeps an error, except a broker's refusal (see KnownSettings.IsRefused). With 0, the
+	// next call asks again.
 	RetryAfter time.Duration
 
 	mu       sync.Mutex // not held during a request
@@ -50,8 +51,9 @@ func (c *SettingsCache) OfBroker(ctx context.Context, s Sender, node int32, maxA
 
 // OfBrokers is like OfBroker for several brokers. The results are in the same order as the argument nodes.
 //
-// It renews all entries together, and counts their age from the last response. Otherwise the entry of one slow broker would
-// expire while OfBrokers waits for another slow broker, and every call would have to wait.
+// OfBrokers renews the cache entries of all these brokers together, and measures their age from the time when the last broker
+// answered. Otherwise the entry of one slow broker would expire while OfBrokers waits for another slow broker, and every call
+// would have to wait.
 func (c *SettingsCache) OfBrokers(ctx context.Context, s Sender, nodes []int32, maxAge time.Duration, names ...string) []KnownSettings {
 	joined := strings.Join(names, ",")
 	if maxAge > 0 {
@@ -97,7 +99,7 @@ func (c *SettingsCache) OfTopics(ctx context.Context, broker kmsg.Requestor, top
 	return all
 }
 
-// lockCall waits until no call with the same key is in flight.
+// lockCall waits until no other call with the same key is in flight. It then marks the key as in flight until unlock is called.
 func (c *SettingsCache) lockCall(ctx context.Context, key string) (unlock func(), err error) {
 	c.mu.Lock()
 	for c.inFlight[key] != nil {
@@ -143,8 +145,8 @@ func (c *SettingsCache) find(entries *settingsEntries, key settingsKey, maxAge t
 	return e.known, exists && time.Since(e.at) < maxAge
 }
 
-// store caches and returns the result of a request. If the request has failed, the result gets the last known values besides its
-// error.
+// store caches and returns the result of a request. If the request has failed, store keeps the error, and fills Values with the
+// last known values.
 func (c *SettingsCache) store(entries *settingsEntries, key settingsKey, known KnownSettings) KnownSettings {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -70,7 +70,7 @@ func (v view) progress() (sum int64) {
 		return -1
 	}
 	for _, p := range v.topic.Partitions {
-		sum += int64(p.LeaderEpoch) + 2 // add 2, so that the epoch -1 of an old broker still counts
+		sum += int64(p.LeaderEpoch) + 2 // add 2, so that a partition raises the sum even if an old broker reports the epoch -1
 	}
 	return sum
 }
@@ -106,9 +106,9 @@ func (v view) live() (ids []int32) {
 	return ids
 }
 
-// pollOrder returns the live brokers in the order in which they are asked. The preferred ones come first. The others follow with
-// one broker from each rack in turn. That is because a whole rack may lose contact with the controller, and would then give only
-// stale answers. The order is stable, so that few connections are needed.
+// pollOrder returns the live brokers in the order in which they are asked. The preferred brokers come first, and then one broker
+// from each rack in turn. Mixing the racks matters, because a whole rack may lose contact with the controller and give only stale
+// answers. The order is stable, so that few connections are needed.
 func (v view) pollOrder(preferred []int32) []int32 {
 	rank, inRack := map[int32]int{}, map[string]int{}
 	for _, b := range slices.SortedFunc(slices.Values(v.brokers), func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) }) {

@@ -1,8 +1,8 @@
-// Package brokersettings polls the brokers for the settings that they have in common with kcoord. Package config decides which of
-// the brokers' values apply.
+// Package brokersettings polls the brokers for the settings that exist both in Kafka and in kcoord. Package config decides which
+// of the brokers' values apply.
 //
-// Each node of a quorum asks all brokers itself, even while it is a follower. So the nodes agree without storing anything, and a
-// new leader has the values before its first request.
+// Each node of a quorum asks all brokers itself, even while it is a follower. So the nodes agree on the values without storing
+// them, and a new leader knows the values before it serves its first request.
 package brokersettings
 
 import (
@@ -87,7 +87,7 @@ func (w *Watcher) Latest() Known {
 // Wake makes the Watcher ask again now. It does not wait.
 func (w *Watcher) Wake() { wait.Signal(w.wake) }
 
-// Run asks the brokers until ctx ends.
+// Run polls the brokers for their settings until ctx ends.
 func (w *Watcher) Run(ctx context.Context, s cluster.Sender) {
 	for isFirst, retry := true, firstRetry; ; isFirst = false {
 		before := w.known

@@ -92,7 +92,7 @@ func answers() []answer {
 		{deleteGroup("classic"), "NON_EMPTY_GROUP"},
 		{deleteGroup("streams"), "NON_EMPTY_GROUP"},
 
-		// A commit creates a group, which outlasts its offsets.
+		// A commit creates a group. The group still exists after its offsets are deleted.
 		{commit(9, "new", "t"), ""},
 		{fetchOffsets(9, "new"), "Offset=9 LeaderEpoch=3 Metadata=m"},
 		{commit(4, "new", "t"), ""},
@@ -103,7 +103,8 @@ func answers() []answer {
 		{deleteGroup("new"), ""},
 		{describeClassic(5, "new"), "Dead"},
 
-		// When kcoord's mirror joins and leaves an empty group, the group changes its type and keeps its offsets.
+		// To copy offsets to the broker, kcoord may join an empty group and leave it again. That changes the group's type, but
+		// the group keeps its offsets.
 		{heartbeat("streams", 0), "GROUP_ID_NOT_FOUND"},
 		{heartbeat("streams-empty", 0), "GROUP_ID_NOT_FOUND"},
 		{heartbeat("classic-empty", 0), ""},
@@ -111,8 +112,8 @@ func answers() []answer {
 		{heartbeat("classic-empty", -1), ""},
 		{describeConsumer("classic-empty"), "Empty"},
 		{askForMemberID("classic-empty"), "MEMBER_ID_REQUIRED"},
-		// Kafka answers a join before its records are visible. This commit waits for those records, so that the next rows see
-		// them.
+		// Kafka answers a join before other requests can see the join's records. The following commit waits for those records, so
+		// that the rows after it see them.
 		{commit(9, "simple", "t"), ""},
 		{describeClassic(6, "classic-empty"), "Empty"},
 		{fetchOffsets(9, "classic-empty"), "Offset=5"},

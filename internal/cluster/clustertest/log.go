@@ -17,7 +17,7 @@ type Log struct {
 // Batch is an encoded record batch.
 type Batch struct {
 	Next  int64  // the offset after the batch
-	Bytes []byte // nil if the broker hides the batch
+	Bytes []byte // nil if Fetch responses omit the batch
 }
 
 // Epoch is a leader epoch with its first offset.

@@ -12,7 +12,8 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// maxCommit limits the partitions of a topic in one commit. It stands for Kafka's limit on the bytes of a batch.
+// maxCommit is the most partitions of one topic that the fake broker accepts in one commit. It simulates Kafka's limit on the
+// size of a batch.
 const maxCommit = 10_000
 
 // Offsets are the committed offsets of a group.

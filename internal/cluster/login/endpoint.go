@@ -54,7 +54,8 @@ func endpointTokens(s Settings, u *url.URL, options map[string]string) (tokenSou
 	return e.current, nil
 }
 
-// trustEndpoint applies the ssl.* options of sasl.jaas.config, with which Kafka's clients reach the token endpoint.
+// trustEndpoint configures TLS for the token endpoint. Like Kafka's clients, it takes the TLS settings from the ssl.* options of
+// sasl.jaas.config.
 func trustEndpoint(transport *http.Transport, s Settings, u *url.URL, options map[string]string) error {
 	settings := ssl.Settings{Prefix: s.Prefix + "sasl.jaas.config: "}
 	identification := "https"

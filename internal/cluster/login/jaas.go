@@ -41,7 +41,8 @@ func (t *jaasText) next(form *regexp.Regexp) (token string, ok bool) {
 	return token, true
 }
 
-// unescapeJAAS returns the character of an escape. As in Java, a backslash before an ordinary character is dropped.
+// unescapeJAAS returns the character that an escape sequence stands for. As in Java, a backslash before an ordinary character is
+// dropped.
 func unescapeJAAS(escape string) string {
 	if n, err := strconv.ParseUint(escape[1:], 8, 8); err == nil {
 		return string(rune(n))

@@ -41,8 +41,8 @@ func (u kerberosUser) clientsByKDC() ([]*client.Client, error) {
 		clients = append(clients, c)
 	}
 	if slices.ContainsFunc(realms, func(r config.Realm) bool { return r.Realm != own && len(r.KDC) > 1 }) {
-		// A login to a broker in another realm needs one KDC of the user's realm and one of the broker's realm. The clients above
-		// cover only some of these pairs, so add a client that knows all KDCs.
+		// A login to a broker in another realm needs two KDCs: one in the user's realm, and one in the broker's realm. Each
+		// client above knows one such pair, and some pairs may have no client. So add a client that knows all KDCs.
 		clients = append(clients, withAll)
 	}
 	return clients, nil

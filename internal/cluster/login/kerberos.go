@@ -63,7 +63,7 @@ func withKerberos(s Settings, options map[string]string) (sasl.Mechanism, error)
 	if err != nil {
 		return nil, err
 	}
-	user.principal = principalOf(c) // pin the principal, so that another user's kinit cannot change it
+	user.principal = principalOf(c) // pin the principal, in case kinit later writes another user's ticket to the cache
 	return &gssapi{
 		service: cmp.Or(s.KerberosServiceName, options["serviceName"], "kafka"), patience: kdcPatience,
 		lock: make(chan struct{}, 1), user: user, client: c, names: map[string]string{},

@@ -6,9 +6,9 @@ import (
 	"github.com/jcmturner/gokrb5/v8/credentials"
 )
 
-// parseTicketCache checks the structure of the file before it lets the library parse it. The library allocates memory for each
-// count before it reads the elements, and Go cannot recover from a failed allocation. Like the library, parseTicketCache panics
-// on a damaged file: see readKerberosFile.
+// parseTicketCache checks the structure of the file before the Kerberos library parses it. When the library reads the length of a
+// list, it allocates the whole list at once. A damaged length could make that allocation fail, and Go cannot recover from that.
+// Like the library, parseTicketCache panics on a damaged file: see readKerberosFile.
 func parseTicketCache(cache *credentials.CCache, data []byte) error {
 	w := cacheWalker{rest: data, order: binary.BigEndian}
 	w.version = w.take(2)[1]
@@ -25,7 +25,8 @@ func parseTicketCache(cache *credentials.CCache, data []byte) error {
 	return cache.Unmarshal(data)
 }
 
-// cacheWalker skips the parts of a ticket cache in MIT's file format. It panics at the end of the data.
+// cacheWalker steps through a ticket cache in MIT's file format, without decoding the contents. It panics if the data ends too
+// early.
 type cacheWalker struct {
 	rest    []byte
 	version byte

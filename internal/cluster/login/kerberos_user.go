@@ -112,8 +112,9 @@ func (u kerberosUser) fromCache(conf *krb5Conf) (*client.Client, error) {
 	return c, nil
 }
 
-// kinit returns a client that has a ticket-granting ticket, and no keytab. With a keytab, the library would renew the ticket in
-// the background. After a change of the key, these renewals would fail, which could lock the account.
+// kinit returns a client that has a ticket-granting ticket. The client has no keytab, because the Kerberos library would use a
+// keytab to renew the ticket in the background. These renewals would fail once the account's key changes, and the failures could
+// lock the account.
 func kinit(c *client.Client) (*client.Client, error) {
 	if !c.Credentials.HasKeytab() {
 		return c, c.Login() // with a ticket cache, Login only checks that the ticket has not expired
@@ -142,7 +143,8 @@ func kinit(c *client.Client) (*client.Client, error) {
 	return client.NewFromCCache(cache, c.Config)
 }
 
-// missingVersion finds the KDC's version of a key in the library's error.
+// missingVersion matches the Kerberos library's error for a key that the keytab lacks. It captures the key version number (kvno)
+// that the KDC has used.
 var missingVersion = regexp.MustCompile(`matching key not found in keytab.* kvno: (-?[1-9]\d*) `)
 
 // renumberKeys gives all keys of a keytab the version number that the KDC asks for, so that the library tries the newest key. It
@@ -181,7 +183,7 @@ func readKerberosFile(name string, parse func([]byte) error) (err error) {
 	return parse(slices.Clip(data))
 }
 
-// kdcReason finds the cause at the end of the library's long errors.
+// kdcReason matches the part of the Kerberos library's long error messages that states the cause.
 var kdcReason = regexp.MustCompile(`\b(KDC_ERR|KRB_AP_ERR|KRB_ERR)_\w+|no valid existing session|error s\w+ to [^ ]+:\d+[^;]*`)
 
 // explain returns the error for a failed request to the KDC.

@@ -17,8 +17,8 @@ import (
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
-// krb5Conf has the parts of krb5.conf that a client needs. The library's own parser ignores included files, and refuses
-// common values such as dns_canonicalize_hostname=fallback.
+// krb5Conf has the parts of krb5.conf that a client needs. kcoord parses the file itself, because the Kerberos library's parser
+// ignores included files, and refuses common values such as dns_canonicalize_hostname=fallback.
 type krb5Conf struct {
 	defaults map[string]string   // the section libdefaults
 	domains  map[string]string   // the section domain_realm

@@ -56,7 +56,7 @@ func (s Settings) withoutSecrets() Settings {
 // publicOptions returns the options of the JAAS entry without its secrets.
 func (s Settings) publicOptions() (map[string]string, error) {
 	options, err := parseJAAS(s.JAASConfig)
-	if strings.EqualFold(options["tokenauth"], "true") { // a new delegation token also has a new id
+	if strings.EqualFold(options["tokenauth"], "true") { // the username is a delegation token's id, which changes with each new token
 		delete(options, "username")
 	}
 	for _, secret := range []string{"password", "clientSecret", "awsRoleAccessKeyId", "awsRoleSecretAccessKey", "awsRoleSessionToken"} {

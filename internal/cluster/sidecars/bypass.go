@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// SharedPorts describes a sidecar that takes over its broker's ports. The broker must then listen on loopback instead. The
-// broker's advertised addresses stay the same, so they do not show whether it has moved to loopback. The nodes of a quorum
-// exchange this type as JSON.
+// SharedPorts describes a sidecar that takes over its broker's ports. The broker must then listen on loopback. Its advertised
+// addresses stay the same, so they do not show whether the broker has moved to loopback. The nodes of a quorum exchange this type
+// as JSON.
 type SharedPorts struct {
 	Upstreams []string `json:"upstreams"` // where the broker must listen
 	AreTaken  bool     `json:"areTaken"`  // the sidecar holds all ports
@@ -31,8 +31,8 @@ func (f Facts) keepsPort(broker int32) bool {
 	})
 }
 
-// checkSharedPorts fails if clients can bypass a sidecar that takes over its broker's ports. It does not check other sidecars,
-// because their brokers' own ports always stay open.
+// checkSharedPorts fails if clients can bypass a sidecar that takes over its broker's ports. It skips the sidecars that have
+// ports of their own, because in that setup the broker's ports stay open anyway.
 func (f Facts) checkSharedPorts() error {
 	if f.AwaitsSidecars && len(f.Shared) > 0 {
 		return errors.New("kcoord does not know the brokers of all sidecars yet: repeat the command")

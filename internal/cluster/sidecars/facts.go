@@ -18,20 +18,20 @@ type Facts struct {
 	Shared map[int32]SharedPorts
 	// Gone has the brokers whose sidecar no longer responds to the leader.
 	Gone map[int32]bool
-	// AwaitsSidecars means that some sidecars have not yet reported which broker they belong to. It is true only within
-	// startDelay after this node first reached its own broker.
+	// AwaitsSidecars means that some sidecars have not yet reported which broker they belong to. It becomes false at the latest
+	// when startDelay has passed since this node first reached its own broker.
 	AwaitsSidecars bool
 	// Settings maps the id of each broker that has answered to its values of the settings in Keys.
 	Settings map[int32]map[string]string
 	// HidesSettings is true if kcoord's account may not read the brokers' settings.
 	HidesSettings bool
-	// Unanswered holds the error of each live broker that did not report its settings. kcoord asks for them before it takes over
-	// a group or transactional id.
+	// Unanswered holds an error for each live broker that failed to report its settings. kcoord requests these settings before it
+	// takes over a group or transactional id.
 	Unanswered map[int32]error
 }
 
-// HasSidecar reports whether a broker sends its clients to a sidecar. If the broker's settings are unknown, it is enough that
-// the sidecar exists.
+// HasSidecar reports whether a broker sends its clients to a sidecar. If the broker's settings are unknown, HasSidecar assumes
+// that the broker advertises an existing sidecar.
 func (f Facts) HasSidecar(broker int32) bool {
 	_, exists := f.Sidecars[broker]
 	return exists && len(f.unadvertised(broker)) == 0 && !f.keepsPort(broker)
@@ -96,16 +96,16 @@ func (f Facts) CheckGroups() error {
 	return f.checkReplicas(OffsetsTopic)
 }
 
-// reachesSidecar is a stricter form of HasSidecar: it returns false if the broker's settings are unknown. It makes an exception
-// if kcoord's account is not allowed to read the brokers' settings.
+// reachesSidecar is a stricter form of HasSidecar: it also requires that the broker's settings are known, unless kcoord's account
+// is not allowed to read them.
 //
-// For a broker that is down, reachesSidecar uses the last known settings. The broker may restart with other settings, but that
-// risk exists for every broker once kcoord has taken over a group or transactional id.
+// For a broker that is down, reachesSidecar uses the last known settings, although the broker may restart with other ones. This
+// adds no new risk: any broker may restart with other settings after kcoord has taken over a group or transactional id.
 func (f Facts) reachesSidecar(broker int32) bool {
 	return f.HasSidecar(broker) && f.Unanswered[broker] == nil && (f.HidesSettings || f.Settings[broker] != nil)
 }
 
-// checkReplicas fails unless all replicas of an internal topic are known to have a sidecar.
+// checkReplicas fails unless kcoord knows that each broker with a replica of the given internal topic has a sidecar.
 func (f Facts) checkReplicas(topic string) error {
 	if len(f.Replicas[topic]) == 0 {
 		return fmt.Errorf("the replicas of %s are unknown: run kcoord check", topic)

@@ -9,10 +9,12 @@ import (
 // after this time is not stopping, but only lagging.
 const handoverWindow = 2 * time.Second
 
-// Handover decides when the leader of a quorum resigns because its broker stops. A broker that stops cleanly first leaves the
-// in-sync replicas. If its sidecar resigns at that moment, clients learn of the new coordinator before the old one leaves
-// Metadata, as in Kafka. A cluster in which some brokers have no sidecar needs no handover, because its clients follow the
-// leaders of the partitions.
+// Handover decides when the leader of a quorum resigns because its broker stops. In a clean shutdown, a broker leaves the in-sync
+// replicas before it disappears from Metadata. If its sidecar resigns between these two events, clients learn of the new
+// coordinator while Metadata still lists the old one, as in Kafka.
+//
+// A cluster in which some brokers have no sidecar needs no handover. There, the clients follow the partition leaders instead of
+// the quorum's leader.
 type Handover struct {
 	Layout *Layout
 

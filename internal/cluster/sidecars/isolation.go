@@ -25,8 +25,8 @@ type Isolation struct {
 func NewIsolation() *Isolation { return &Isolation{judged: make(chan struct{})} }
 
 // Judged returns a channel that is closed once Isolation has first decided whether the sidecar is isolated. Until then the
-// process must not report that it is alive. Otherwise each restart of an isolated sidecar would start its broker, or reset the
-// broker's count of failed probes.
+// process must not report that it is alive, because health probes of the sidecar decide whether its broker runs. If an isolated
+// sidecar passed a probe after each restart, its broker would start, or the count of failed probes would return to zero.
 func (i *Isolation) Judged() <-chan struct{} { return i.judged }
 
 // Skip replaces Run in a process that is not the sidecar of a quorum. Such a process is never isolated.
@@ -40,15 +40,15 @@ const (
 	// isolationDelay is the minimum time for which the quorum must work without this node before the node counts as isolated.
 	isolationDelay    = 10 * time.Second
 	isolationInterval = time.Second
-	// evidenceLifetime is how long the result LeftOut of a check stays valid if the next checks get no answer. So a single
-	// unanswered check does not restart the wait of isolationDelay.
+	// evidenceLifetime is how long a LeftOut result stays valid while later checks get no answer. It keeps a single unanswered
+	// check from restarting the countdown of isolationDelay.
 	evidenceLifetime = 5 * time.Second
 )
 
-// Standing is the result of one check whether this node is connected to its quorum.
+// Standing says whether this node is connected to its quorum, according to a single check.
 type Standing int
 
-// The standings.
+// The possible results of checking whether this node is connected to its quorum.
 const (
 	NoEvidence Standing = iota
 	Connected
@@ -66,7 +66,7 @@ func (i *Isolation) Run(ctx context.Context, fetchTimeout time.Duration, look fu
 		}
 		markJudged()
 	}
-	var first, latest time.Time // the times of the first and the latest LeftOut result in the current series
+	var first, latest time.Time // the times of the first and the latest result in a run of LeftOut results
 	for ctx.Err() == nil {
 		found := look(ctx)
 		switch {

@@ -23,7 +23,7 @@ type Node struct {
 	Broker    int32    // the id of its broker; -1 until the sidecar has identified it
 	Addresses []string // the addresses of all its listeners
 	IsLost    bool     // clients cannot find this sidecar, for example because its broker sends them elsewhere
-	IsGone    bool     // it no longer answers the leader, so the other fields may be outdated
+	IsGone    bool     // the sidecar no longer answers the quorum's leader, so the other fields may be outdated
 
 	Shared *SharedPorts // nil unless the sidecar takes over its broker's ports
 }
@@ -32,7 +32,8 @@ type Node struct {
 type Quorum interface {
 	// Leads reports whether this node is the leader.
 	Leads() bool
-	// LeaderSeesDataBrokers returns the result of SeesDataBrokers on the leader, or false if that is unknown.
+	// LeaderSeesDataBrokers reports whether the quorum's leader has found a live broker without a sidecar (see
+	// Layout.SeesDataBrokers). It returns false if that is unknown.
 	LeaderSeesDataBrokers() bool
 }
 
@@ -62,10 +63,11 @@ type Layout struct {
 const (
 	lookTimeout    = 3 * time.Second
 	layoutInterval = time.Second
-	// leaderInterval replaces layoutInterval on the quorum's leader. It is short, because clients must move away from a stopping
-	// broker before that broker disappears from Metadata.
+	// leaderInterval is how often the quorum's leader reads the layout; other nodes use layoutInterval. It is short, because the
+	// leader must notice early that its broker is stopping. Clients must move away from that broker before it disappears from
+	// Metadata.
 	leaderInterval = 250 * time.Millisecond
-	// maxLeadersAge is how long the partition leaders of the internal topics are trusted after they were read.
+	// maxLeadersAge is how long kcoord trusts a broker's answer about who leads the partitions of the internal topics.
 	maxLeadersAge = 2 * time.Second
 	// layoutFreshness is how long one Metadata response is reused while kcoord takes over many groups or transactional ids.
 	layoutFreshness = 50 * time.Millisecond
@@ -114,8 +116,8 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 				placement = p
 				l.readAt.Store(new(askedAt))
 			} else {
-				// Keep the old placement, so that followers keep relaying. Mark it as stale, so that the metrics do not show it
-				// as current.
+				// Keep the old placement, so that the quorum's followers keep relaying requests to the leader. Mark the placement
+				// as stale, so that the metrics do not show it as current.
 				placement.Err, placement.IsStale = err, true
 			}
 		}
@@ -133,7 +135,8 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 	}
 }
 
-// current returns fresh facts, or nil if the broker has never answered.
+// current returns the facts about the cluster, or nil if the broker has never answered. After Start, it first refreshes the
+// facts, unless the latest attempt ended less than layoutFreshness ago.
 func (l *Layout) current() *Facts {
 	l.looking.Lock()
 	defer l.looking.Unlock()
@@ -224,7 +227,7 @@ func (l *Layout) NamesOtherSidecar(name entity.Name, broker int32) bool {
 }
 
 // isLedElsewhere reports whether another broker with a sidecar leads the partition that stores a group or transactional id. It
-// returns false if this node's view may be outdated, because serving the client is always safe.
+// returns false if this node's facts may be outdated. This node then serves the client itself, which is always safe.
 func (l *Layout) isLedElsewhere(name entity.Name, broker int32) bool {
 	f := l.facts.Load()
 	if f == nil || f.IsStale {

@@ -1,13 +1,13 @@
-// Package sidecars tells which brokers of a cluster have a sidecar, and whether that is enough.
+// Package sidecars tells which brokers of a cluster have a sidecar, and whether enough brokers have one.
 //
 // A broker without a sidecar is a data broker. It treats the leaders of __consumer_offsets and __transaction_state as the
-// coordinators, and asks them about transactions. So all replicas of these topics need a sidecar, also on the listener between
-// brokers. A replica without one could become the coordinator. It would have only kcoord's mirrored offsets, and none of the
-// transactions.
+// coordinators, and asks them about transactions. So each broker with a replica of these topics needs a sidecar, and must
+// advertise it on the inter-broker listener too. Otherwise that broker could become the coordinator itself. It would have only
+// the offsets that kcoord has copied to the brokers, and none of the transactions.
 //
 // A [Layout] follows a running cluster, and knows each broker's [State]. It checks the cluster before kcoord takes over a group
-// or transactional id. [Handover] decides when a sidecar gives up the leadership of its quorum, and [Isolation] decides when its
-// broker must stop.
+// or transactional id. [Handover] decides when a sidecar gives up the leadership of its quorum, and [Isolation] decides when a
+// sidecar's broker must stop.
 package sidecars
 
 import (

@@ -21,7 +21,7 @@ const (
 	Gone         State = "gone"         // the broker's sidecar no longer responds to the leader
 	Unmoved      State = "unmoved"      // the broker has kept the port that its sidecar should take
 	Unadvertised State = "unadvertised" // the broker does not advertise its sidecar to clients
-	Bypassed     State = "bypassed"     // data brokers verify transactions at this broker, and not at its sidecar
+	Bypassed     State = "bypassed"     // brokers without a sidecar ask this broker, not its sidecar, to verify transactions
 )
 
 // IsMissing reports whether a broker needs a working sidecar and lacks one, so that the operator has to act.
@@ -63,11 +63,11 @@ func (f Facts) stateWithNode(broker int32) State {
 	switch keepsPort, isLive := f.keepsPort(broker), slices.Contains(f.Live, broker); {
 	case isLive && keepsPort:
 		return Unmoved
-	case isLive && len(f.unadvertised(broker)) > 0: // a live broker still serves clients, so this outranks Gone
+	case isLive && len(f.unadvertised(broker)) > 0: // checked before Gone, because a live broker still serves clients
 		return Unadvertised
 	case f.Gone[broker]:
 		return Gone
-	case keepsPort: // inconclusive: a sidecar also releases the port while its broker is down
+	case keepsPort: // the broker is down, and then its sidecar releases the port too, so keepsPort proves nothing
 		return Unknown
 	case len(f.unadvertised(broker)) > 0:
 		return Unadvertised

@@ -10,9 +10,9 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster"
 )
 
-// CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers ask kcoord to
-// verify transactions. If they do not ask kcoord, it returns an error only if some brokers have no sidecar, or if a broker does
-// not answer. It always returns an error if clients can bypass a sidecar that shares its broker's ports.
+// CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers' requests to
+// verify transactions reach kcoord. A result of false comes with an error in these cases: some brokers have no sidecar, a broker
+// does not answer, or clients may be able to bypass a sidecar that takes over its broker's ports.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
@@ -64,8 +64,8 @@ func (l *Layout) forTake() *Facts {
 }
 
 const (
-	// settingsFreshness is how long the brokers' settings are reused while kcoord takes over many groups or transactional ids. No
-	// broker can restart within this time.
+	// settingsFreshness is how long the brokers' settings are reused while kcoord takes over many groups or transactional ids. It
+	// is too short for a broker to restart with other settings.
 	settingsFreshness = time.Second
 	settingsTimeout   = 5 * time.Second
 )

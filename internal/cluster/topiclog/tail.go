@@ -59,7 +59,7 @@ func (t Topic) Tail(ctx context.Context, s cluster.Sender, parts []*Part) {
 		}
 	}
 	t.read(ctx, leader, newPacer(), filter(parts, func(p *Part) bool { return p.Err == nil && !p.IsTruncated }))
-	hasRoom := true // the size limit of a response does not apply to its first batch
+	hasRoom := true // true until a part has batches, because the first batch of a response may exceed the size limit
 	for _, p := range parts {
 		hasRoom = hasRoom && len(p.Batches) == 0
 		p.IsExhausted = hasRoom && p.Err == nil && !p.IsTruncated && max(p.From, p.Start) < p.End
