@@ -13,8 +13,8 @@ type Total struct {
 	lost       int64 // see Lost
 	maybeLost  int64 // see MaybeLost
 	// recordAge is like age, but leaves out each partition whose only unread offset may be a transaction marker rather than a
-	// record. It is 0 if unknown. In a Snapshot, the time at which kcoord saw a record arrive takes precedence over the record's
-	// timestamp.
+	// record. It is 0 if unknown. A Snapshot also uses the time at which kcoord saw the record arrive. If that time contradicts
+	// the record's timestamp, the time of arrival decides.
 	recordAge int64
 }
 

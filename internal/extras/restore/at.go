@@ -49,11 +49,11 @@ func At(events []history.Event, at time.Time, current map[Partition]int64) Resul
 	return r
 }
 
-// BeforeStart returns a time before every reset that Undo may miss because of a start of kcoord. The argument start is the time
-// of that start. The second result is false if the group was created after that start.
+// BeforeStart returns a time that precedes every reset that Undo may miss because kcoord started at the time start. The second
+// result is false if the group was created after start.
 //
-// Undo can miss a reset that happened shortly before the start. Such a reset has an event, but Judge wrongly attributes the
-// consumer's next commits to the client that made the reset. That client then looks like a consumer.
+// Undo can miss a reset that happened shortly before kcoord started. The history has an event for that reset. But Judge wrongly
+// attributes the consumer's next commits to the client that made the reset, and so takes that client for a consumer.
 func BeforeStart(events []history.Event, start time.Time) (_ time.Time, hasExisted bool) {
 	if slices.ContainsFunc(events, func(e history.Event) bool { return isBeginning(&e) && e.At.After(start) }) {
 		return start, false
@@ -93,15 +93,19 @@ func lastKnown(events []history.Event) (known map[Partition]Target, listedAt tim
 	return known, listedAt
 }
 
-// isSampleOf reports whether a sample has the same position as p. It ignores the metadata, because samples have none.
+// isSampleOf reports whether a position from a periodic sample of the offsets equals p. It ignores the metadata, because samples
+// have none.
 func isSampleOf(sample, p history.Position) bool {
 	sample.Metadata = p.Metadata
 	return sample.IsSame(p)
 }
 
-// improve corrects the last known positions with the events that happened after the time at. For each partition, it stops at the
-// first event that is not a periodic sample. The result seen has all partitions in these events. The result fallen has the
-// partitions whose offset has gone back at an unknown time.
+// improve updates the map known, which has each partition's last known position before the given time. It uses the events after
+// that time, because they can show the position more exactly. For each partition, it stops at the first event that is not a
+// periodic sample of the offsets.
+//
+// The result seen has all partitions in the events. The result fallen has the partitions whose offset has gone back at an unknown
+// time.
 func improve(known map[Partition]Target, events []history.Event, at time.Time) (seen, fallen map[Partition]bool) {
 	seen, fallen = map[Partition]bool{}, map[Partition]bool{}
 	isDecided := map[Partition]bool{}
@@ -117,8 +121,8 @@ func improve(known map[Partition]Target, events []history.Event, at time.Time) (
 				delete(known, p)
 				fallen[p] = true
 			}
-			// A Taken event does not help, because kcoord does not know which offsets the group had at the broker before the
-			// takeover.
+			// A Taken event (kcoord took the group from the broker) says nothing about the earlier position. kcoord does not know
+			// which offsets the group had at the broker before that event.
 			if isDecided[p] = e.Kind != history.Progress; !isDecided[p] || e.Kind == history.Taken {
 				continue
 			}
@@ -140,8 +144,9 @@ func hasFallen(e history.Event, c history.Change, known Target) bool {
 	return e.Count <= 1 && 0 <= found && found < known.Offset
 }
 
-// inHindsight tries to find the position that a partition had at the given time. It uses c, the first recorded change after that
-// time, which may show that the offset did not move in between. If ok is false, the caller keeps the last known position.
+// inHindsight tries to find the position that a partition had at the given time. The argument c is the partition's first recorded
+// change after that time. It may show that the offset did not move between that time and c. If ok is false, the caller keeps the
+// last known position.
 func inHindsight(e history.Event, c history.Change, at time.Time, known Target, isKnown bool) (_ Target, ok bool) {
 	next := Target{Position: c.Before, KnownAt: at}
 	switch {
@@ -155,8 +160,8 @@ func inHindsight(e history.Event, c history.Change, at time.Time, known Target, 
 	return next, c.IsDated && next.Committed.Before(at) && e.Source != history.BrokerPoll
 }
 
-// IsNewer reports whether the group got its first offsets only after the given time, and has had no reset or deletion since. It
-// returns false if the group may be older, and only its history begins after that time. Such a history starts with a sample, or
+// IsNewer reports whether the group got its first offsets only after the given time, and has had no reset or deletion since. A
+// group can be older than its history. So IsNewer returns false if the history starts with a periodic sample of the offsets, or
 // with a change of an existing offset.
 func IsNewer(events []history.Event, at time.Time) bool {
 	known, hasBegun := map[Partition]bool{}, false
@@ -178,8 +183,8 @@ func IsNewer(events []history.Event, at time.Time) bool {
 	return len(known) > 0
 }
 
-// WasUnwatched reports whether kcoord had given the group back to the broker before a time, and had recorded nothing about it
-// between the give-back and that time.
+// WasUnwatched reports whether the history had stopped following the group at the given time. That is so if kcoord gave the group
+// back to the broker before that time, and recorded nothing about the group from the give-back until that time.
 func WasUnwatched(events []history.Event, at time.Time) (was bool) {
 	for _, e := range events {
 		switch {

@@ -17,12 +17,12 @@ const maxBatchPause = 750 * time.Millisecond
 // values of transaction.max.timeout.ms.
 const maxRemovalDelay = 24 * time.Hour
 
-// GroupChange is a change of one group that an undo of many groups can reverse.
+// GroupChange is a change of one group's offsets. An undo that covers many groups can reverse it.
 type GroupChange struct {
 	Group string
 	// Event has the time of the change's first request. Its field Changes is nil.
 	history.Event
-	// IsSelected means that the operator has selected the group, and one of the changed partitions.
+	// IsSelected means that the operator's selection includes both the group and at least one of the changed partitions.
 	IsSelected bool
 
 	looksLikeUndo bool        // the change exactly reverses the group's previous change
@@ -153,9 +153,9 @@ func (b *Batch) IsAround(at time.Time) bool {
 	return b.First().Sub(at) <= maxBatchPause && at.Sub(b.Last()) <= maxBatchPause
 }
 
-// HasSpared reports whether the client that made the batch has certainly not committed to a given group, which the broker owns.
-// The argument is that group's stored events. They can prove this, because the history records a commit whenever the committing
-// client changes: see history.Habit.
+// HasSpared reports whether the client that made the batch has certainly not committed to a group that the broker owns. The
+// argument events holds that group's stored events. A commit by that client would be among them, because the history records a
+// commit whenever the committing client changes: see history.Habit.
 func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	tool := b.Changes[0].Sender().ClientID
 	for _, e := range events {
@@ -170,9 +170,11 @@ func (b *Batch) HasSpared(events []history.Event) (knowsConsumer bool) {
 	return knowsConsumer && !b.has(func(c GroupChange) bool { return c.Source == history.BrokerPoll })
 }
 
-// HasSparedOwn is like HasSpared for a group that kcoord owns. The proof is harder there, because kcoord forgets a group's last
-// committer when it restarts or evicts the group. So the history is sure to record a commit only if the commit has a tool's
-// client id, and the previous commit had none.
+// HasSparedOwn reports whether the client that made the batch has certainly not committed to a group that kcoord owns. The
+// argument events holds that group's stored events.
+//
+// It needs more evidence than HasSpared, because kcoord forgets a group's last committer when it restarts or evicts the group. So
+// the history is sure to record a commit only if that commit has a tool's client id, and the previous commit did not.
 func (b *Batch) HasSparedOwn(events []history.Event) bool {
 	followsTool := false
 	for _, e := range events {

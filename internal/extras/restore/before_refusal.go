@@ -8,11 +8,11 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// BeforeRefusals returns the last known offsets that a group had before a producer with refused commits began its work. The
-// argument began is that time. If the group had already reached all offsets of a refused commit by then, the result has the
-// offsets from before the group reached them.
+// BeforeRefusals returns the last known offsets that a group had before the time began. That is when a producer whose commits
+// were refused began its work. The group may already have reached all offsets of a refused commit by then. In that case, the
+// result has the offsets from before the group reached them.
 //
-// If a later event sets a lower offset, the result has that lower offset, because a transaction can take back an auto-commit. The
+// A transaction can take back an auto-commit. So if a later event sets a lower offset, the result has that lower offset. The
 // result omits a topic that was deleted and created again, which is the case if idOf returns a different id.
 func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]map[Partition]int64, idOf func(topic string) [16]byte) map[Partition]int64 {
 	before := events
@@ -40,8 +40,8 @@ func BeforeRefusals(events []history.Event, began time.Time, refusals map[int64]
 	return offsets
 }
 
-// countBefore finds the last point at which the group went from being below some offset in refused to having reached all of them.
-// It returns the number of events before that point, or len(events) if the group has not reached all these offsets.
+// countBefore returns the number of events before the group reached all offsets in refused. If the group reached them, fell back
+// and reached them again, the last time counts. The result is len(events) if the group is still below one of these offsets.
 func countBefore(events []history.Event, refused map[Partition]int64) (count int) {
 	notReached := maps.Clone(refused)
 	for i, e := range events {

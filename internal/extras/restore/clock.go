@@ -64,8 +64,8 @@ func (c *Clock) CanSplitAt(at time.Time) bool {
 	return at.After(c.undatedUntil) && !slices.ContainsFunc(c.repeated, isNear)
 }
 
-// Timeline prepares events for At and LostTime. It adjusts their times to the order of the log, and drops the samples that are
-// dated in the future.
+// Timeline prepares events for At and LostTime. It adjusts the events' times so that they follow the order of the log. It drops
+// each periodic sample of the offsets that is dated in the future.
 func (c *Clock) Timeline(events []history.Event) []history.Event {
 	events = slices.Clone(history.InOrder(events))
 	for i, at := range history.OrderedTimes(events) {

@@ -163,12 +163,12 @@ func (v review) changes(isWanted func(*move) bool) (all []history.Change) {
 	return all
 }
 
-// ofCommit classifies a commit that has moved an offset, for example as a reset. It returns the event with that classification.
+// ofCommit decides what a commit that moved an offset really was, for example a reset. It returns e with that decision.
 func (v review) ofCommit(e history.Event, isConsumer bool) history.Event {
 	switch {
 	case v.any(func(m *move) bool { return m.isWhileEmpty }):
 		e.Kind = history.Reset
-		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // an operator who asks for an undo may want to reverse both this reset and the previous one
+		if !e.Sender().HasToolID() && v.any(func(m *move) bool { return m.isSecondTry }) { // this reset directly follows another one, so it is unclear whether an undo should reverse one or both
 			e.Doubt = history.Likely
 		}
 		return e
@@ -253,8 +253,8 @@ func (v review) ofConsumer(e history.Event) history.Event {
 		if !isFar || wentOn { // the rewind may be normal: a job goes back when it restarts from its checkpoint
 			e.Doubt = history.Likely
 		}
-		// The commit may come from a tool with the consumer's client id. In that case, the offsets that it moved forward are part
-		// of the reset too.
+		// A tool may have sent this commit with the consumer's client id. The commit is then a reset, so the event also keeps the
+		// partitions whose offsets moved forward.
 		mayBeTool := !wentOn && (isFar || v.any(func(m *move) bool { return m.Committer != history.SameCommitter }))
 		e.Changes = v.changes(func(m *move) bool { return m.isBack() || m.isJump || m.isPastDeleted() || (mayBeTool && m.isForward()) })
 	case v.any((*move).hasPassedLost), v.any((*move).isPastDeleted) && !v.any(func(m *move) bool { return m.isJump && !m.crossesStart }):
@@ -268,7 +268,7 @@ func (v review) ofConsumer(e history.Event) history.Event {
 		if v.isRunningMember() || !v.any(func(m *move) bool { return m.isJump && !m.isMinor && !m.isRereading }) {
 			e.Doubt = history.Possible
 		}
-		e.Changes = v.changes((*move).isForward) // keep all forward changes, because a smaller skip in another partition looks like progress
+		e.Changes = v.changes((*move).isForward) // one partition has jumped, so a smaller advance in another may be a skip too, although it looks like progress
 	case v.any(func(m *move) bool { return m.isLone }):
 		e.Kind, e.Doubt, e.Verdict = history.SingleCommit, history.Possible, history.CameOnce
 	case v.any(func(m *move) bool { return m.isOtherSender }):

@@ -12,8 +12,8 @@ import (
 // resets that directly follow it, because an undo of those resets alone would not recover the records.
 type Mistake struct {
 	Result
-	// IsDefault means that Undo would choose this mistake. HasUniqueTime means that UndoAt can find it by the time Reverses.At
-	// alone.
+	// IsDefault means that Undo would choose this mistake. HasUniqueTime means that no other change has a request at the time
+	// Reverses.At, so that time is enough for UndoAt to find the mistake.
 	IsDefault, HasUniqueTime bool
 	// MaySkip means that an undo of the mistake may skip unread records.
 	MaySkip bool
@@ -65,8 +65,8 @@ func Mistakes(events []history.Event, since time.Time, current map[Partition]int
 }
 
 // candidate is a change of offsets that may be a Mistake. When a later change reverses it in a partition, that partition is
-// removed from the candidate. A change that an operator has confirmed is not a mistake. The ledgers still track it, so that an
-// undo of it does not count as a mistake either.
+// removed from the candidate. A change that an operator has confirmed is not a mistake. It still becomes a candidate, so that its
+// undo is recognized and does not count as a mistake either.
 type candidate struct {
 	*change
 	isDefault, maySkip, isPartlyReversed bool
@@ -90,7 +90,7 @@ type openChanges []*openChange
 // openChange is the part of a possible mistake that affects one partition, as long as no later change has reversed it there.
 type openChange struct {
 	*candidate
-	included    []int64 // the partition's offset before each later reset that was merged into this change
+	included    []int64 // for each later reset that was merged into this change, the offset before that reset
 	offset      int64   // the offset after this change, or after the latest merged reset
 	wasDeletion bool
 }
@@ -127,8 +127,8 @@ func (l *ledger) add(c *candidate, p Partition, since time.Time) {
 	}
 }
 
-// latestMaySkip reports whether an undo of only the latest change would skip records again, because an earlier change had skipped
-// them or deleted the offset.
+// latestMaySkip reports whether records would be skipped if an undo reversed only the latest change in p. That can happen if the
+// undo returns to the result of an earlier change that skipped records or deleted the offset.
 func (o openChanges) latestMaySkip(p Partition) bool {
 	m := o[len(o)-1].moves[p]
 	return !isSkip(m) && slices.ContainsFunc(o[:len(o)-1], func(earlier *openChange) bool {
@@ -142,10 +142,10 @@ func isSkip(m history.Change) bool { return 0 <= m.Before.Offset && m.Before.Off
 func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 
 // include merges the later reset c into the change o, for partition p, and reports whether it did. It merges c if o is recent, o
-// has skipped records or deleted the offset, and no consumer has committed in between. It also merges an undo of a reset that it
-// has merged before.
+// has skipped records or deleted the offset, and no consumer has committed in between. It also merges c if c undoes a reset that
+// is already part of o.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
-	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // a cure ends a PastRefused mistake, but must not end the later reset too
+	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // the command that repairs a PastRefused mistake (a cure) would also end a reset that was merged into it
 		return false
 	}
 	own, m := o.moves[p], c.moves[p]
@@ -163,7 +163,7 @@ func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncl
 	}
 	o.moves[p] = own
 	delete(c.moves, p)
-	if len(c.moves) == 0 { // if c still has other partitions, it stays a separate mistake, which a dismissal of o must not end
+	if len(c.moves) == 0 { // o takes c's event ids only if all of c is merged; otherwise c stays a separate mistake, and dismissing o must not dismiss c
 		o.ids = append(o.ids, c.ids...)
 	}
 	return true
@@ -198,13 +198,13 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 	}
 	last := o[len(o)-1].moves[p]
 	resetsBack := c.Kind == history.Reset && 0 <= to && to < last.After.Offset
-	// If the partition had no offset before, only the operator knows where the records of the refused commit begin. So any reset
-	// backward is far enough.
+	// A PastRefused change may have skipped the records of a refused commit. If the partition had no offset before that change,
+	// only the operator knows where these records begin. So any reset backward counts as far enough.
 	isFarEnough := last.Before.Offset < 0 || to <= last.Before.Offset
 	if o[len(o)-1].Origin() == history.PastRefused && resetsBack && isFarEnough {
 		return true
 	}
-	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // an undo or a restore clamps its target to the log's range
+	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // an undo or a restore may miss the old offset, because it keeps its target within the log's current range
 	skipsNothing := 0 <= to && to < last.Before.Offset
 	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0
 	isAtPassedStart := slices.ContainsFunc(o[len(o)-1].Starts, func(s history.LogStart) bool {

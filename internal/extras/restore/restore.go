@@ -34,9 +34,9 @@ type Result struct {
 	Reverses history.Event
 	// Continued lists the partitions in Targets whose offset has moved again since the reversed change.
 	Continued []Partition
-	// These partitions get no target.
+	// The partitions in the next three lists have no entry in Targets.
 	CaughtUp []Partition // the change moved them back, and the consumers have read those records again
-	Created  []Partition // the change gave them their first offset, and that offset has moved since
+	Created  []Partition // partitions that got their first offset from the change in Reverses, and whose offset has moved since
 	Unknown  []Partition // the function At does not know their positions at the requested time
 	// Candidates lists the changes that the operator may mean, oldest first, if Undo cannot choose one. The other fields are zero
 	// then.
@@ -71,9 +71,10 @@ func hasNoAuthor(e history.Event) bool {
 // Deleted returns the last offsets that a group had before its latest deletion or expiry. Result.Reverses is zero if the group
 // was never deleted and has never expired.
 //
-// A group's offsets expire one by one, and the group itself expires soon after the last of them. So Deleted searches backward
-// from the group's deletion or expiry for the last offsets that the group lost, and adds the offsets that expired earlier. The
-// broker does not say why it has removed an offset, so every removal without a known author may be an expiry.
+// A group's offsets expire one by one, and the group itself expires soon after the last of them. So Deleted searches the events
+// backward, starting at the group's deletion or expiry. It takes the offsets that the group lost last. If those may have expired,
+// it adds the offsets that expired earlier. The broker does not say why it has removed an offset, so every removal without a
+// known author may be an expiry.
 func Deleted(events []history.Event, current map[Partition]int64) Result {
 	r := Result{Targets: map[Partition]Target{}}
 	lost, isSeen := map[Partition]history.Change{}, map[Partition]bool{}
@@ -111,8 +112,10 @@ func Deleted(events []history.Event, current map[Partition]int64) Result {
 }
 
 // Missing returns the partitions that have lost their offsets, and that r does not restore. The argument r is a result of Undo or
-// Deleted. Offsets that were lost before the change r.Reverses count only if that change also removed offsets. They may then
-// belong to the same loss, because offsets expire one by one.
+// Deleted.
+//
+// Missing normally ignores losses from before the change r.Reverses. It includes them if that change removed offsets too. Offsets
+// expire one by one, so all these removals may be parts of one loss.
 func Missing(events []history.Event, r Result, current map[Partition]int64) []Partition {
 	reversesLoss := slices.ContainsFunc(r.Reverses.Changes, losesOffset)
 	missing := map[Partition]bool{}

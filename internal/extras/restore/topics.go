@@ -71,7 +71,7 @@ func Identities(events []history.Event, targets map[Partition]Target, current ma
 	return found
 }
 
-// TopicDeletions returns when the history last saw the deletion of each topic.
+// TopicDeletions returns, for each topic that the events show as deleted, the time of its latest deletion event.
 func TopicDeletions(events []history.Event) map[string]time.Time {
 	deleted := map[string]time.Time{}
 	for _, e := range events {

@@ -21,25 +21,25 @@ type move struct {
 	// isWhileEmpty means that this commit was made while the group had no members, although members normally commit the
 	// partition's offset.
 	isWhileEmpty    bool
-	replacesMembers bool     // like isWhileEmpty, but the sender has kept committing like a consumer
+	replacesMembers bool     // a non-member has committed where members normally do, but it behaves like a consumer
 	isSecondTry     bool     // both this change and the previous one were commits to an empty group (see isWhileEmpty)
 	toolRun         *toolRun // nil unless its sender has a tool's client id
 
 	usual    int64 // how many records an ordinary commit advances the offset; 0: unknown
-	pace     int64 // the larger of usual and the advances of the sender's commits directly before and after this one
+	pace     int64 // the largest of: the field usual, and the advances of the same sender's previous and next commits
 	expected int64 // the larger of pace and the estimated number of records that arrived since the previous commit
 	// These flags explain why a commit may advance the offset unusually far. isRereading means that the consumer reads records
 	// again. followsReset means that this is its first commit after a reset.
 	isRereading, followsReset bool
-	followsTool               bool              // like followsReset, but the previous event was stored as more than a plain commit, for example as a Reset
+	followsTool               bool              // followsReset is true, and the previous event's stored kind is not Committed, but for example Reset
 	isKeptByTool              bool              // clients with a tool's id have committed the partition before, and no consumer has
 	isJump                    bool              // the commit advances the offset much further than the commits before and after it
 	isLone                    bool              // a large advance with a consumer's client id, by a sender that has committed only once
-	isOtherSender             bool              // like isLone, but the advance may have an ordinary size
+	isOtherSender             bool              // a new sender has advanced the offset once, by any amount; see findOtherSenders
 	mayBeRetry, isOneStep     bool              // the offset goes back by the size of a few commits (mayBeRetry), or of one (isOneStep)
 	isMadeUp                  bool              // the offset went back, but the consumer has since reached its previous offset again
 	isMinor                   bool              // the offset has since advanced further than this change moved it
-	crossesStart              bool              // the change moves the offset past the log's start offset: the current one, or the one in the field start
+	crossesStart              bool              // the offset moves past the log's current start offset, or past the earlier one in move.start
 	start                     *history.LogStart // the log start offset that the change passed, as recorded at that time, or nil
 }
 
@@ -88,8 +88,9 @@ func (t track) link(current *history.Position) {
 }
 
 // findOutsiders sets isOutsider for the commits that seem to come from a tool. It starts from the commits that were stored as a
-// Reset, because they have a tool's client id, or come from a non-member in a group that has had members. A sender with two or
-// three commits still counts as a tool, because a script or a web page may keep its connection for several resets.
+// Reset. A commit is stored that way if it has a tool's client id, or comes from a non-member in a group that has had members. A
+// sender with two or three commits still counts as a tool, because a script or a web page may keep its connection for several
+// resets.
 func (t track) findOutsiders() {
 	const mostCommits = 3
 	for i, m := range t {
@@ -177,8 +178,8 @@ func (t track) findConsumers(consumers map[client]bool) {
 			continue
 		}
 		c := clientOf(m.event)
-		// The history omits a consumer's routine commits. So if this client also made the previous commit, and the track does not
-		// list that commit, the client is a consumer.
+		// The history omits a consumer's routine commits. So a client is a consumer if its previous commit is missing from the
+		// track. SameCommitter shows that there was such a previous commit.
 		wasOrdinary := m.event.Source == history.Coordinated && m.Committer == history.SameCommitter && (i == 0 || !t[i-1].leadsTo(m))
 		if m.wentOn || wasOrdinary || m.event.IsTransactional() {
 			consumers[c], hasOne = true, true
@@ -225,7 +226,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 			continue
 		}
 		isTool := hasToolID(m.event)
-		if usual == unknown && m.isOutsider && !isTool { // a Reset without a tool's client id shows that the group has had members
+		if usual == unknown && m.isOutsider && !isTool { // the commit looks like a reset, but has no tool's client id, so it came from outside a group that has had members
 			usual = members
 		}
 		keepsClientID := m.Committer == history.SameCommitter || m.Committer == history.NewSession
@@ -235,7 +236,7 @@ func (t track) findWhileEmpty(isConsumer func(*move) bool) {
 		m.replacesMembers = usual == members && !isVisitor && m.event.Kind == history.Reset && m.event.Source != history.BrokerPoll
 		switch {
 		case m.event.Sender().IsMember():
-			if usual == unknown || !isVisitor { // a tool can also join the group, so a commit by a member that is not a known consumer proves little
+			if usual == unknown || !isVisitor { // a tool can join the group too, so a member replaces an earlier value of usual only if it is a known consumer
 				usual = members
 			}
 		case usual == members && isVisitor:
@@ -262,8 +263,8 @@ func (m *move) dropsEpoch() bool {
 // minRateTime is the shortest period over which backlog measures a rate of records. A shorter period gives no useful rate.
 const minRateTime = 10 * time.Second
 
-// backlog estimates how many records arrive in the partition within the duration in. It takes the rate from the progress that the
-// offset has made after m, up to the partition's next recorded change or to its current offset.
+// backlog estimates how many records arrive in the partition within the given duration. It derives the rate from how far the
+// offset advanced after m: up to the partition's next recorded change, or else up to its current offset.
 func (m *move) backlog(in time.Duration) int64 {
 	records, took := m.next.Offset-m.After.Offset, m.next.Committed.Sub(m.event.At)
 	if m.After.Offset < 0 || records <= 0 || took < minRateTime {
@@ -297,7 +298,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 		}
 		if isTopicDeletion(*m.event) {
 			highest = 0
-		} else if !m.followsReset { // the offset of a reset does not show how far the group has read
+		} else if !m.followsReset { // after a reset, m.Before is the offset that the reset chose, which does not show how far the group has read
 			highest = max(highest, m.Before.Offset)
 		}
 		if !isConsumer(m) {
@@ -316,7 +317,7 @@ func (t track) measure(isConsumer func(*move) bool) {
 			usual = cmp.Or(usual, m.step())
 		case m.event.Origin() == history.FirstCommit: // the whole progress since the first commit is an upper bound for the advance of one commit
 			usual = max(progress, 0)
-		case m.isFirst() && progress > 0: // in a watched group, an advance of more than MinJump would have had its own event
+		case m.isFirst() && progress > 0: // in a group at the broker, the history would have recorded a commit that advanced by more than MinJump, so MinJump is an upper bound
 			usual = min(progress, history.MinJump)
 		}
 	}
@@ -346,8 +347,8 @@ func (t track) findOtherSenders() {
 		isOther := m.Committer > history.SameCommitter || hasOtherHost
 		wasSteadyBeforeRestart := previous.Committer == history.UnknownCommitter && i > 1 && t.hasSuccessor(i-2)
 		wasSteady := previous.wentOn || previous.Committer == history.SameCommitter || wasSteadyBeforeRestart
-		// A commit with isOtherSender may in fact be the consumer's last one, sent on a new connection. So the next commit can
-		// get the flag too.
+		// If the previous commit has isOtherSender, it may in fact be the consumer's last commit, sent on a new connection. The
+		// tool's commit may then be m, so m can get isOtherSender too.
 		m.isOtherSender = isOther && (wasSteady || previous.isOtherSender)
 	}
 }
@@ -408,9 +409,9 @@ func (t track) excuseBursts() {
 	}
 }
 
-// hasPassedLost reports whether the offset before this change is known to have been below the partition's start offset. If kcoord
-// saw that start offset only just after the commit, the commit must also advance unusually far. A smaller advance may come from a
-// consumer that read the oldest records just before their deletion.
+// hasPassedLost reports whether this change is known to have skipped deleted records, because the old offset was below the log's
+// start offset. The evidence is weaker if kcoord saw that start offset only just after the commit: the consumer may have read the
+// oldest records just before their deletion. In that case, the commit must also advance unusually far.
 func (m *move) hasPassedLost() bool {
 	isUnexplained := m.isLarge() && !m.isRereading && !m.followsTool
 	return m.start != nil && (m.start.WasSeenBefore || isUnexplained)

@@ -16,11 +16,11 @@ const (
 	// members of a group may start one after the other.
 	maxStagger = 15 * time.Minute
 	// maxIncident is the longest time between two changes that may belong to the same incident. Undo ignores a small single
-	// commit within this time of a change that is more likely to be an accident.
+	// commit if a more likely accident happened within maxIncident of that commit.
 	maxIncident = time.Hour
-	// maxQuietTime applies to commits that skip the records of a transactional commit that kcoord has refused. Two of them count
-	// as one change if they are at most this far apart. The time is long, because a consumer commits for a partition only after
-	// the next record arrives there.
+	// maxQuietTime is the longest time between two commits of the origin history.PastRefused that still count as one change. Such
+	// commits may have skipped the records of a refused transaction. The time is long, because a consumer commits for a partition
+	// only after the next record arrives there.
 	maxQuietTime = 24 * time.Hour
 	// maxOpen limits the search for the change that a request belongs to: changesIn looks at this many changes. One is not
 	// enough, because the requests of several changes can be interleaved.
@@ -83,11 +83,12 @@ func choose(all []*change, current map[Partition]int64) Result {
 	return candidates(all, open)
 }
 
-// oldestCoversAll reports whether it is safe to undo the oldest candidate, whichever candidate the operator had in mind.
+// oldestCoversAll reports whether it is safe to undo the oldest of the candidate changes, whichever of them the operator had in
+// mind.
 //
-// The oldest candidate must be certain, and all others must be weak suspicions (history.Possible) within maxIncident of it. In
-// addition, the undo must skip no record. So the undo must neither advance nor delete an offset, and must go back at least as far
-// as the undo of any other candidate.
+// The oldest candidate must be history.Certain. All others must be weak suspicions (history.Possible) within maxIncident of the
+// oldest. In addition, the undo must skip no record: it must neither advance nor delete an offset, and must go back at least as
+// far as the undo of any other candidate.
 func oldestCoversAll(all []*change, open []int, current map[Partition]int64) bool {
 	oldest := all[open[len(open)-1]]
 	if oldest.Doubt != history.Certain {
@@ -214,8 +215,8 @@ func changesIn(events []history.Event) (all []*change) {
 	return all
 }
 
-// joinAny adds the earlier request e to the later change that it belongs to, and reports whether it found one. It does not merge
-// across another change of the same partitions.
+// joinAny merges the request e into one of the later changes, if e belongs to it, and reports whether it did. It searches from e
+// forward in time, and stops at a change that affects one of e's partitions.
 func joinAny(later []*change, e *change) bool {
 	for _, c := range slices.Backward(later) {
 		if c.touchesAny(e.moves) {
@@ -255,9 +256,9 @@ func (c *change) includes(e *change) bool {
 		return true
 	case bothAre(history.Reset, history.SingleCommit, history.Jump) && c.IsCommit && e.IsCommit:
 		return clientOf(&c.Event) == clientOf(&e.Event) && c.Sender().Host == e.Sender().Host
-	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // at the broker, one of kcoord's commands needs several requests for a group
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.Source != history.Coordinated && !c.IsCommit && !e.IsCommit: // kcoord's commands need several requests to change a group that the broker owns, so c and e may come from one command
 		return c.HasSameCause(&e.Event)
-	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // kcoord's commands send only one request for a group, so these are two changes
+	case bothAre(history.Reset, history.OffsetsDeleted) && c.By.ClientID == "": // c comes from one of kcoord's commands; these send only one request for a group, so e is a separate change
 		return false
 	}
 	return c.Kind == e.Kind && c.HasSameCause(&e.Event)
@@ -280,7 +281,7 @@ func (c *change) reverse(current map[Partition]int64) Result {
 			now = history.None
 		}
 		switch {
-		case before < 0 && c.Origin() == history.PastRefused: // go to the log's start, because without an offset, auto.offset.reset could skip the records again
+		case before < 0 && c.Origin() == history.PastRefused: // the partition had no offset before; use the log's start, because deleting the offset could let auto.offset.reset skip the records again
 			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
 			continue
 		case now == after:

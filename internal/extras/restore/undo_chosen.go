@@ -8,9 +8,10 @@ import (
 	"github.com/kcoord/kcoord/internal/model/history"
 )
 
-// UndoChosen is like Undo, but reverses the changes at the given times, as ChangesOf reports them. Each selected partition goes
-// back to its position before the first of these changes, unless it was already brought back. So a repeated undo does only the
-// remaining work. The result changedAgain lists the partitions that a tool or an operator has changed since.
+// UndoChosen is like Undo, but reverses the changes at the given times. The times must be those that ChangesOf reports. Each
+// selected partition goes back to its position before the first of these changes. A partition that has already returned there is
+// left out, so a repeated undo does only the remaining work. The result changedAgain lists the partitions that a tool or an
+// operator has changed after these changes.
 func UndoChosen(events []history.Event, times []time.Time, isSelected func(Partition) bool, current map[Partition]int64) (_ Result, changedAgain []Partition) {
 	var merged *change
 	fates := map[Partition]*fate{}
@@ -59,18 +60,18 @@ type fate struct {
 	history.Change
 	between                  []int64 // if several changes are chosen, the offset before each one except the first
 	isUndone, isChangedAgain bool
-	mayHaveReturned          bool // the latest change set the offset Before again, but it may not have taken effect at the coordinator
+	mayHaveReturned          bool // the latest change set the offset back to Change.Before, but that change may not have taken effect at the coordinator
 }
 
-// confirmsReturn reports whether an unconfirmed commit that restores the offset Before has taken effect at the coordinator. The
-// argument now is the current offset. The commit has taken effect if now equals Before, or if now is above Before and below
-// After.
+// confirmsReturn reports whether now, the current offset, proves that the partition has returned to f.Before. It applies after a
+// commit of f.Before that may not have taken effect at the coordinator. That commit has taken effect if now equals f.Before, or
+// is above f.Before and below f.After.
 func (f *fate) confirmsReturn(now int64) bool {
 	return f.mayHaveReturned && (now == f.Before.Offset || f.Before.Offset < now && now < f.After.Offset)
 }
 
-// hasCaughtUp reports whether the chosen change was a rewind, and the consumers have since read all rewound records again. The
-// argument is their offset now.
+// hasCaughtUp reports whether the change to undo was a rewind, and the consumers have since read all rewound records again. The
+// argument offset is the position that the consumers have reached.
 func (f *fate) hasCaughtUp(offset int64) bool {
 	return !f.isChangedAgain && 0 <= f.After.Offset && f.After.Offset < f.Before.Offset && f.Before.Offset <= offset
 }
@@ -78,8 +79,8 @@ func (f *fate) hasCaughtUp(offset int64) bool {
 // follow updates the fate with a later change of the same partition.
 func (f *fate) follow(later *change, m history.Change) {
 	isUndo := later.Origin() == history.Undone
-	// After a timeout, Kafka 3 can have a commit in its log that the coordinator does not serve. kcoord knows no author for such
-	// a commit. So a commit from the broker's log counts as confirmed only if its sender is known.
+	// After a timeout, a Kafka 3 broker can have a commit in its log that never took effect at its coordinator. kcoord knows no
+	// sender for such a commit. So a commit from the broker's log is known to have taken effect only if its sender is known.
 	isConfirmed := later.Source == history.Coordinated || later.By != history.Actor{} || later.Sender().IsMember()
 	switch {
 	case m.After.Offset == f.Before.Offset && !isConfirmed:
@@ -87,7 +88,7 @@ func (f *fate) follow(later *change, m history.Change) {
 	case m.After.Offset == f.Before.Offset:
 		f.isUndone, f.isChangedAgain = true, false
 	case later.Standing == history.Ordinary, later.Sender().IsMember():
-	case !later.Since.IsZero() && !isConfirmed && m.After.Offset == f.After.Offset: // the offset is again the one that the chosen change set, so the coordinator has kept that change
+	case !later.Since.IsZero() && !isConfirmed && m.After.Offset == f.After.Offset: // the broker shows the offset f.After again, so the change to undo is still in effect at its coordinator
 		f.isChangedAgain = false
 	case isUndo && m.After.Offset == f.After.Offset: // this undo has reversed a later change or an earlier undo, so the chosen change is in effect again
 		f.isUndone, f.isChangedAgain = false, false

@@ -42,8 +42,9 @@ type Registry struct {
 	evicted int64
 }
 
-// Record counts a request, and reports whether the caller should log a warning. Unless the outcome is Allowed, a
-// warning is due for the first request of a usage, after a change of its outcome, and after each warnInterval.
+// Record counts a request, and reports whether the caller should log a warning. No warning is due if the outcome is Allowed.
+// Otherwise, one is due when a client first sends this version of this API, when the outcome changes, and after each
+// warnInterval.
 func (r *Registry) Record(req OldRequest, outcome Outcome, now time.Time) (warn bool) {
 	req.ID = Shorten(req.ID)
 	r.mu.Lock()

@@ -23,8 +23,8 @@ type Name struct {
 	ID   string
 }
 
-// Entity returns the name's id. With this method, a type that embeds a Name can serve as a request to the state machine of
-// groups, and to that of transactional ids.
+// Entity returns n.ID. The state machines of groups and of transactional ids require this method of their requests. So a type
+// that embeds a Name can be a request to both.
 func (n Name) Entity() (id string, one bool) { return n.ID, true }
 
 // Topic returns Kafka's internal topic for groups or for transactional ids. The leaders of its partitions are the coordinators.

@@ -8,7 +8,8 @@ const (
 	ownScopeTag = 0x6b6373 // "kcs": present if UpdateFeatures changes only kcoord's records, not the cluster
 )
 
-// AttachBroker adds the finalized features of a broker's response, which may be nil, to kcoord's response.
+// AttachBroker copies the finalized features from the broker's response into a tagged field of kcoord's response resp. The
+// argument broker may be nil. If meansCluster is false, AttachBroker also adds ownScopeTag.
 func AttachBroker(resp, broker *kmsg.ApiVersionsResponse, meansCluster bool) {
 	if broker != nil {
 		levels := kmsg.ApiVersionsResponse{Version: 3, FinalizedFeatures: broker.FinalizedFeatures}

@@ -61,8 +61,8 @@ func Level(versions *kmsg.ApiVersionsResponse, name string) int16 {
 	return 0
 }
 
-// Cause is a change of the cluster's features that makes kcoord change the version of its records. upgrade.Change.By then holds a
-// Cause. No command of kcoord undoes such a version change.
+// Cause describes a change of the cluster's features that has made kcoord change the version of its own records. For such a
+// version change, the field upgrade.Change.By holds a Cause. No command of kcoord undoes such a version change.
 type Cause interface {
 	// Undo says how to set the cluster's levels back, or returns "" if that is unknown.
 	Undo() string

@@ -11,8 +11,8 @@ type Departure struct {
 	Successor Actor  // a member that has taken over the departed member's partitions
 }
 
-// FindDeparture returns how a member last left its group before the time refused, at which one of its commits was refused. events
-// must be the group's Rebalanced and CommitRefused events, the oldest first.
+// FindDeparture returns how a member last left its group before one of its commits was refused. The argument refused is the time
+// of that refusal. The events must be the group's Rebalanced and CommitRefused events, the oldest first.
 func FindDeparture(events []Event, memberID string, refused time.Time) (d Departure) {
 	isVacant := false // the member has left, and no later rebalance has ended with members
 	var joined Actor  // the latest member that has joined since the departure

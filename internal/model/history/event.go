@@ -28,11 +28,11 @@ type Event struct {
 	// broker has found, it is the time of the previous poll. Zero means unknown.
 	Since  time.Time
 	Source Source
-	// Presumed is kcoord's guess at the sender, for a group at the broker. It replaces By, because the broker's log does not say
-	// who sent a request. Never show it as the author.
+	// Presumed is kcoord's guess at the sender, for a group that the broker owns. It stands in for By, because the broker's log
+	// does not say who sent a request. Never show Presumed as the author.
 	//
-	// It is the member that had the partitions, or the member that joined or left. For a commit without such a member, it serves
-	// only to tell different senders apart.
+	// The guess is the member that had the partitions, or the member that joined or left. For a commit without such a member,
+	// Presumed serves only to tell different senders apart.
 	Presumed Actor
 	// Successor is set for a refused commit. It is the member that owned one of the commit's partitions when the commit was
 	// refused. It is zero if that is unknown.
@@ -46,7 +46,7 @@ type Event struct {
 	Dismisses []EventID
 	// IsDismissed is never stored. It is a result of restore.Judge.
 	IsDismissed bool
-	// Place is set by a read of the history. See SetPlace.
+	// Place is the event's position in the log that stores it. It is set when the event is read from the history: see SetPlace.
 	Place Place
 	// Verdict, Doubt and Standing are never stored. They are results of restore.Judge.
 	Verdict  Verdict
@@ -146,11 +146,12 @@ type Position struct {
 	Offset      int64     // None if there is no offset
 	Committed   time.Time // zero: unknown
 	LeaderEpoch int32     // -1: unknown
-	Metadata    string    // samples may lack it
+	Metadata    string    // may be missing in a periodic sample of the offsets
 	TopicID     [16]byte  // zero: unknown
 }
 
-// RemovedByDowngrade is the Cause of a Rebalance in which a consumer group has lost its records. It is stored, so it never changes.
+// RemovedByDowngrade is the Cause of a Rebalance in which a forced downgrade has removed all members of a consumer group. The
+// text is stored, so it never changes.
 const RemovedByDowngrade = "a forced downgrade removed all members"
 
 // Rebalance is a finished or interrupted rebalance. Event.By is the member that caused it, and Event.At is its end.

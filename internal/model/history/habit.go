@@ -22,7 +22,7 @@ type Committer struct {
 	mayHaveReconnected bool
 }
 
-// NewCommitter returns a client that commits without being a member.
+// NewCommitter returns the Committer for a client that is not a member of the group.
 func NewCommitter(by *Actor, connection uint64) Committer {
 	c := Committer{client: max(hash(by.Principal, by.ClientID), 1), session: uint16(connection), isTool: by.HasToolID(), host: hash(by.Host)}
 	c.mayHaveReconnected = connection&HasFetched == 0 && !c.isTool && !by.hasDefaultID()
@@ -68,16 +68,16 @@ func (c *Commit) MayBeOrdinary(causes Cause) bool {
 	return causes&(GoesBack|LooksLikeTool) == 0 && (c.IsPending || !c.By.isTool)
 }
 
-// Habit remembers who commits offsets for a partition, and how far a commit usually advances. It selects the commits that get an
-// event: those that move the offset back, come from another committer than before, or move much further than before. It also
-// selects a tool's commit that changes only the metadata or the leader epoch (see Edit). restore.Judge decides later what these
-// commits were.
+// Habit remembers who commits offsets for a partition, and how far a commit usually advances. It selects the commits that the
+// history records as events: those that move the offset back, come from another committer than before, or move much further than
+// before. It also selects a tool's commit that changes only the metadata or the leader epoch (see Edit). restore.Judge decides
+// later what these commits were.
 //
-// In kcoord's own groups, a Habit is soft state, and the zero value means unknown. For an unknown habit, package group judges the
-// commit as a whole, and leaves out the event if the commit is ordinary.
+// In kcoord's own groups, a Habit is kept only in memory, and the zero value means unknown. For an unknown habit, package group
+// judges all partitions of the commit together, and records no event if the commit is ordinary.
 //
-// Two counters of recent events limit the number of further events. Each counter goes down by one in every period. Different
-// causes have different limits, so that a common cause cannot hide a rare one.
+// Two counters of recent events limit the number of further events. Each counter goes down by one at a fixed interval (the
+// constant period). Different causes have different limits, so that a common cause cannot hide a rare one.
 type Habit struct {
 	client, session      uint16 // copied from the latest Committer; client is 0 if the committer is unknown
 	step                 Step   // the usual advance of a commit; it rises faster than it falls
@@ -118,10 +118,11 @@ const (
 // period is the time in which each counter of a Habit goes down by one.
 const period = 30 * time.Minute
 
-// A commit from a new committer gets an event only while Habit.newCommitters is below one of these limits. The limit depends on
-// whether the committer is a new session, a new client or a tool.
+// These constants limit how often the history records a change of the committer. It records a commit for that reason only while
+// Habit.newCommitters is below the limit for the sender. The sender is a new session (the same client on another connection or as
+// another member), a new client, or a tool.
 const (
-	maxNewSessions = 8 // also limits the commits of a tool on one connection
+	maxNewSessions = 8 // also applies when a tool commits again on the same connection
 	maxNewClients  = 16
 	maxTools       = 32
 )
@@ -138,8 +139,8 @@ const (
 type Cause uint8
 
 const (
-	// GoesBack means that the commit moves the offset back. Habit never suppresses these events, because a restore of offsets
-	// relies on them. See Journal.Repeat.
+	// GoesBack means that the commit moves the offset back. A Habit never limits the events for such commits, because a restore
+	// of offsets relies on them. See Journal.Repeat.
 	GoesBack Cause = 1 << iota
 	// LooksLikeTool means that a client with a tool's client id has replaced the previous committer, or that a non-member has
 	// replaced a member.
@@ -149,9 +150,9 @@ const (
 	needsContext   // restore.Judge needs this commit as context; it counts against no limit
 )
 
-// Follow returns the habit after a commit has changed the offset, and the reasons why the commit needs an event. The argument
-// committed is the time of the previous offset. If any partition of the commit has a reason, the caller must call Note on the
-// habits of all its partitions.
+// Follow returns the habit after the commit c, and the reasons why the history must record c as an event. The arguments from and
+// to are the partition's previous and new offsets, and committed is the time of the previous offset. If Follow returns a reason
+// for any partition of c, the caller must call Note on the habits of all partitions of c.
 func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Cause) {
 	if h.newCommitters|h.jumps != 0 && h.flags&hasClientTime == 0 {
 		const ms = int64(period / time.Millisecond)
@@ -170,7 +171,7 @@ func (h Habit) Follow(c *Commit, from, to int64, committed time.Time) (Habit, Ca
 		cause = h.causeOf(c, from, to)
 	case from >= 0 && h.isEditOfTool(c):
 		cause = isNewCommitter | LooksLikeTool
-	default: // keep the committer: a consumer repeats a reset's offset until it reads a record, and must not count as the reset's sender
+	default: // keep the previous committer: after a reset, an idle consumer commits the same offset again, and must not count as the reset's sender
 		return h, 0
 	}
 	if 0 <= from && from < to && cause&LooksLikeTool == 0 {
@@ -252,8 +253,8 @@ func (h *Habit) relationTo(client, session uint16, isMember bool) Relation {
 	return SameCommitter
 }
 
-// Note counts a recorded commit against the habit's limits on events. The caller calls it for each partition of the commit, so
-// that the limits hold however many partitions a commit has.
+// Note tells the habit that the history has recorded a commit. It raises the counters that limit how many more commits are
+// recorded. The caller calls it for each partition of the commit, so that the limits hold however many partitions a commit has.
 func (h *Habit) Note(causes Cause) {
 	const most = 200
 	var flags habitFlags
@@ -272,8 +273,8 @@ func (h *Habit) Note(causes Cause) {
 	}
 }
 
-// IsUnusual reports whether the latest commit needs an event for another reason than a lowered offset. It is also true for an
-// unknown habit.
+// IsUnusual reports whether the history must record the latest commit. A move back alone does not make it true. It is also true
+// for the zero Habit, which knows nothing about earlier commits.
 func (h Habit) IsUnusual() bool { return h.flags&isNoted != 0 || h == Habit{} }
 
 // Context returns the facts that the history stores with a change of the offset, so that the change can be judged later. The

@@ -21,8 +21,8 @@ const (
 	maxRunBytes = 16 << 10
 )
 
-// Journal turns the events of one shard into records. It does not handle the periodic samples of offsets. It is soft state of a
-// state machine, and deterministic.
+// Journal turns the events of one shard (a log with its state machine) into records. It does not handle the periodic samples of
+// offsets. A Journal is deterministic. Its state is only in memory, and is lost in a crash.
 type Journal struct {
 	sequence uint64
 	runs     []run // the least recently repeated one first
@@ -38,13 +38,14 @@ type run struct {
 	count     int
 }
 
-// Begin sets the next sequence number to the end offset of the shard's log. This keeps the keys of events unique across restarts.
+// Begin sets the sequence number for the next event's key to end, which is the end offset of the log that stores the events. This
+// keeps the keys unique across restarts.
 func (j *Journal) Begin(end int64) { j.sequence = uint64(end) }
 
-// Add returns the record of an event, and the effect that reports when this record is durable. The id must not be longer than
-// MaxID.
+// Add encodes an event as a record. It also returns a Written, which the state machine emits to report that this record is
+// durable. name.ID must not be longer than MaxID.
 func (j *Journal) Add(name entity.Name, e Event) (Record, Written) {
-	if len(e.Changes) > 0 { // stop counting repetitions for this name, so that no later event is counted in a record that begins before this event
+	if len(e.Changes) > 0 { // Repeat must not count a later event in a record from before e, so forget the repetitions of this group or transactional id
 		j.runs = slices.DeleteFunc(j.runs, func(r run) bool { return r.key.Name == name })
 	}
 	return written(j.nextKey(name, e), e, 0)

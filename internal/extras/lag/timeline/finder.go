@@ -279,7 +279,7 @@ func (f *Finder) learn(r *round) {
 	if n := cmp.Or(f.partitions, firstPartitions); r.took > slowRound {
 		f.partitions = max(len(r.searches)/2, minPartitions)
 	} else if r.took < fastRound && len(r.searches) >= n {
-		limit := max(n, firstPartitions) // a fast round of fetches does not show that searches by time are fast too
+		limit := max(n, firstPartitions) // unless most partitions needed a search by time, a fast round does not show that such searches are fast
 		if len(r.times) > 0 && 2*len(r.times[0]) > n {
 			limit = maxPartitions
 		}
@@ -325,7 +325,7 @@ func (s *search) questions() (times []int64) {
 				if at, ok := s.split(before.low, after.high, m.At); ok {
 					times = append(times, at)
 				}
-				if len(s.readings) > 0 { // offsets between the same two knots need the same search by time, so skip to the next knot, but never skip an offset that has a reading
+				if len(s.readings) > 0 { // skip the other offsets below after.offset, which need the same search by time, but do not skip an offset in s.readings
 					same = max(same, min(after.offset, s.readings[0].offset))
 				}
 			}

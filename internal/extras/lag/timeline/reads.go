@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// maxReadings limits the offsets in a partition whose records a Finder fetches. It chooses the highest offsets, because
-	// markers and aborted records distort an estimated age most near the end of a log.
+	// maxReadings limits the number of offsets in a partition at which a Finder fetches records. The Finder chooses the highest
+	// offsets. Transaction markers and aborted records distort an estimated age, and they do so most near the end of a log.
 	maxReadings = 1_000
 	// maxReads limits the fetches from a partition in one search.
 	maxReads = 32
@@ -40,12 +40,13 @@ type Chunk struct {
 	IsDenied bool  // kcoord's account may not read the topic
 }
 
-// reading tracks the fetches that look for the first record at or after a group's offset, and for that record's timestamp.
+// A reading is the state of the fetches for one offset of a group. These fetches look for the first record at or after the
+// offset, and for that record's timestamp.
 type reading struct {
 	offset  int64
 	next    int64 // the offset of the first waiting record; until that record is found, the offset of the next fetch
 	time    int64 // the timestamp of the first waiting record; 0: not found yet
-	since   int64 // when the record was found; until then, when the offset was first asked for
+	since   int64 // when a fetch found the first waiting record; before that, when a query first asked for the offset
 	askedAt int64 // Line.now of the latest query for the offset
 	lost    int64 // the number of deleted offsets at which a record may have waited
 	untimed int8  // the number of reads that found waiting records, but no usable timestamp
@@ -61,7 +62,7 @@ func (r *reading) restart(start int64) { r.next, r.time, r.untimed = max(r.offse
 // a record may have waited.
 func (r *reading) deleteBefore(start int64) {
 	switch {
-	case r.untimed > 0 && r.offset < start: // next is already past the first waiting record, so count from offset
+	case r.untimed > 0 && r.offset < start: // r.next is already past the first waiting record, so count the lost offsets from r.offset
 		r.lost = start - r.offset
 		r.restart(start)
 	case r.next < start:
@@ -70,7 +71,7 @@ func (r *reading) deleteBefore(start int64) {
 	}
 }
 
-// reading returns the reading of an offset, or a new one if the Line has none.
+// reading returns the state of the fetches for an offset. If the Line has no entry for the offset, it returns an initial state.
 func (l *Line) reading(offset int64) reading {
 	if i, isFound := l.readingIndex(offset); isFound {
 		return l.readings[i]
@@ -178,8 +179,9 @@ func (s *search) learnChunk(asked Span, c Chunk, now int64) {
 	}
 }
 
-// timeOf returns the time since which some records have waited, or 0. If the first record's timestamp is missing or in the
-// future, timeOf uses that of a later record, because the first record has waited at least as long.
+// timeOf returns the timestamp since which the given records have waited, or 0 if none has a usable timestamp. That is normally
+// the first record's timestamp. If it is missing or in the future, timeOf uses a later record's timestamp, because the first
+// record has waited at least as long.
 func timeOf(records []Record, now int64) int64 {
 	for _, latest := range []int64{now, now + maxSkew} {
 		for _, r := range records {
