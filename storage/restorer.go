@@ -5,6 +5,7 @@ package storage
 type Restorer interface {
 	// Restored reports whether the store was restored since the last call of ForgetRestore.
 	Restored() (bool, error)
-	// ForgetRestore clears the result of Restored. Call it when all consequences of the restore are durable.
+	// ForgetRestore makes Restored return false again. Call it once the caller has reacted to the restore, and all resulting
+	// changes are durable.
 	ForgetRestore() error
 }

@@ -22,14 +22,16 @@ type Record struct {
 	Time time.Time
 	// Txn is the transaction that the record belongs to, if any.
 	Txn Txn
-	// Replaces is the distance back to an earlier record that has the same key and is not a tombstone. It is 1 for the previous
-	// record of the log, and 0 if none is known. It is only a hint that saves the backend work, and is not stored. If it is
-	// wrong, pebblelog saves no work, and memlog panics.
+	// Replaces says how many offsets before this record there is a record with the same key that is not a tombstone. 1 means the
+	// previous record of the log, and 0 means that no such record is known.
+	//
+	// The field is only a hint that lets the backend do less work, and is not stored. With a wrong hint, pebblelog saves no work,
+	// and memlog panics.
 	Replaces int64
 }
 
-// BatchSize returns the size in bytes of a Kafka record batch with these records, uncompressed. All records must have
-// the same time, like the records of a step.
+// BatchSize returns the size in bytes of an uncompressed Kafka record batch with these records. All records must have the same
+// Time.
 func BatchSize(recs []Record) int {
 	const header, attributesTimeAndHeaders = 61, 3
 	size := header
@@ -57,14 +59,14 @@ func varintSize(n int) int { return (bits.Len64(uint64(n)<<1|1) + 6) / 7 }
 type Class uint8
 
 const (
-	// Header records are read when the shard is opened. They are few and small: they show that the entity exists and
-	// whether it needs a timer.
+	// Header records are read when the shard is opened. They are few and small: they show that a group or transactional id
+	// exists, and whether it needs a timer.
 	Header Class = iota
-	// Body records, such as committed offsets, are read when the entity is loaded.
+	// Body records, such as committed offsets, are read when their group or transactional id is loaded.
 	Body
-	// Orphan records belong to no entity, as far as the Index can tell. They include kcoord's private records, which are read by
-	// their keys (see OrphanReader). They also include records whose keys this version cannot decode, which are kept for a later
-	// version.
+	// Orphan records belong to no group or transactional id, as far as the Index can tell. They include the record types that
+	// kcoord adds to Kafka's, which are read by their keys (see OrphanReader). They also include records whose keys this version
+	// cannot decode. Those are kept for a later version.
 	Orphan
 )
 
@@ -114,34 +116,34 @@ type Log interface {
 	// Append adds records as one atomic step: after a crash, either all or none of them exist. The log does not keep
 	// recs or their bytes.
 	Append(recs []Record) error
-	// Current reports whether this node certainly still leads its quorum. Outside a quorum it is always
-	// true. State that was read before Current returned true is not stale.
+	// Current reports whether this node is certain that it still leads its quorum. Without a quorum, the result is always true.
+	// If the result is true, state that the caller read before the call is not stale.
 	Current() bool
-	// Confirm asks the quorum whether this node is still its leader. If it is, the backend calls confirmed. Otherwise the backend
-	// passes an error to the callback durable that was given to Backend.Open. Confirmations arrive in order. The rules for the
-	// callback durable also apply to confirmed.
+	// Confirm asks the quorum whether this node is still its leader. If it is, the backend calls the function confirmed.
+	// Otherwise the backend passes an error to the function named durable that Backend.Open received. Confirmations arrive in
+	// order. The function confirmed must follow the rules that Backend.Open states for the function durable.
 	Confirm(confirmed func())
-	// Load visits the latest durable record of each key of an entity, without tombstones: first the headers, then the
-	// bodies, each in key order. Then it visits the pending records in offset order. Records of a committed transaction
-	// are reported as plain records.
+	// Load visits the latest durable record of each key of an entity (a group or transactional id), and skips tombstones. It
+	// visits first the records of the class Header, then those of the class Body, each in key order. Then it visits the pending
+	// records of open transactions, in offset order. Records of a committed transaction are reported as plain records.
 	//
-	// Load does not see records that are not durable yet. So an entity may be evicted only when all of its records are
-	// durable. The bytes are valid only during visit.
+	// Load does not see records that are not durable yet. So an entity may be evicted from memory only when all of its records
+	// are durable. The bytes are valid only during visit.
 	Load(entity []byte, visit func(Offset, Record) error) error
-	// ScanBodies visits the latest durable body records of entities, without tombstones and pending records. It is
-	// faster than a Load of each. The entities must be sorted, and visit gets their indexes in this order. The bytes are
-	// valid only during visit.
+	// ScanBodies visits the latest durable records of the class Body for several entities (groups or transactional ids). It skips
+	// tombstones and the pending records of open transactions. It is faster than calling Load for each entity. The slice entities
+	// must be sorted. The function visit gets indexes into that slice, in ascending order. The bytes are valid only during visit.
 	ScanBodies(entities []string, visit func(entity int, at Offset, r Record)) error
 
-	// ScanEntities is like ScanBodies, but also visits each entity's headers before its bodies. Records of other entities
-	// may come in between. If visit returns false, the scan may skip the entity's remaining records.
+	// ScanEntities is like ScanBodies, but also visits each entity's Header records before its Body records. Records of other
+	// entities may come in between. If visit returns false, the scan may skip the entity's remaining records.
 	ScanEntities(entities []string, visit func(entity int, at Offset, r Record) (wantsMore bool)) error
 
 	OrphanReader
 
-	// Entities visits every entity that has a durable record other than a tombstone, in byte order. It passes the
-	// entity's headers, in key order, and whether the entity has pending records. The bytes are valid only during
-	// visit.
+	// Entities visits every entity (a group or transactional id) that has a durable record other than a tombstone, in byte order.
+	// It passes the entity's records of the class Header, in key order. It also passes whether the entity has pending records,
+	// which belong to open transactions. The bytes are valid only during visit.
 	Entities(visit func(entity []byte, headers []Located, pending bool) error) error
 	// Read visits the durable records from an offset on, in offset order. This includes control records, but not
 	// records that compaction has removed. Read uses one snapshot of the log, even if it takes long. The bytes are
@@ -157,10 +159,11 @@ type Located struct {
 	Record
 }
 
-// OrphanReader is the part of a Log that finds orphans, which are the records without an entity, by their keys.
+// OrphanReader is the part of a Log that looks up orphans by key. An orphan is a record that the Index assigns to no group or
+// transactional id.
 type OrphanReader interface {
-	// LoadOrphans is like Load, for the orphans whose keys begin with one of the prefixes. It visits the prefixes in
-	// their order, and ignores pending records.
+	// LoadOrphans is like Log.Load, but visits the records of the class Orphan whose keys begin with one of the prefixes. It
+	// handles the prefixes in the given order, and ignores the pending records of open transactions.
 	LoadOrphans(prefixes [][]byte, visit func(Offset, Record) error) error
 
 	// ScanOrphans is like LoadOrphans for one prefix, but skips the keys that sort before from.

@@ -17,8 +17,8 @@ import (
 //   - If one of them has a log, the quorum exists. The result is nil, and this node must join.
 //   - If all of them answer that they are empty, the result has the first voters: these nodes, and Options.Self.
 //
-// Only one node of a quorum may call Discover. All others must be formatted without voters. Discover calls waiting with
-// the reason for each round without a result. It uses neither Options.Log nor Options.Lead.
+// Only one node of a quorum may call Discover. All others must be formatted without voters. After each round that has no result,
+// Discover passes the reason to the callback waiting. Discover uses neither Options.Log nor Options.Lead.
 func Discover(ctx context.Context, o Options, waiting func(error)) ([]Member, error) {
 	o.setDefaults()
 	own := &hello{Protocol: protocol, ClusterID: o.ClusterID, Settings: o.Settings, ID: raftID(o.Self, false), Member: o.Self, HasServices: true}
@@ -97,8 +97,8 @@ func (o *Options) probe(ctx context.Context, address string, own *hello) (*hello
 	return reply, nil
 }
 
-// firstVoters returns the first voters of a new quorum. It checks that each address has reached the node that advertises it,
-// because a host name can still resolve to a node's earlier address, which another node has taken over.
+// firstVoters returns the first voters of a new quorum. It checks that the node that answered at each address also advertises
+// that address. A different node can answer if a host name still resolves to an old IP address that has been reassigned.
 func (o *Options) firstVoters(addresses []string, replies []*hello, errs []error) ([]Member, error) {
 	voters := []Member{o.Self}
 	for i, h := range replies {

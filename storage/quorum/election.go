@@ -24,7 +24,8 @@ type election struct {
 	// attempts counts the elections that this node has started since it last knew a leader. total counts those since the node
 	// started.
 	attempts, total uint64
-	// takeOver holds the leader's handover request until this node has applied all committed entries.
+	// takeOver is the leader's request that this node start an election. The request waits here until this node has applied all
+	// committed entries.
 	takeOver *pb.Message
 	// hasWrongClock means that the latest leader has found this node's wall clock to be wrong.
 	hasWrongClock bool
@@ -99,8 +100,8 @@ func (r *Replica) tick() time.Duration {
 }
 
 func (r *Replica) mayLead() bool {
-	// A node that is recovering its log must not elect itself alone. It may lead only with the votes of other nodes: see
-	// trustedVotes.
+	// A node that has lost log entries and is still recovering may lead only with the votes of other nodes (see trustedVotes). So
+	// it must not lead as the sole voter.
 	needsVotes := len(r.members.Voters) > 1 || r.members.isJoint()
 	return r.members.hasVote(r.id) && !r.isRetired && (needsVotes || !r.recovery.isActive)
 }
@@ -123,8 +124,8 @@ func (r *Replica) learnChange(n *note) {
 	isNews := r.log.committed < r.log.lastChange && r.log.lastChange <= n.applied
 	hasEntry := r.appends.isIdle() && n.appliedTerm != 0 && r.log.termOf(n.applied) == n.appliedTerm
 	if isNews && hasEntry && r.leading == nil && r.now() >= r.election.promisedUntil {
-		// Make raft commit the change by passing it a made-up heartbeat without a sender. The heartbeat carries the term of the
-		// node that has applied the change, because the leaders of earlier terms may lack that entry.
+		// Make raft commit the change by passing it a made-up heartbeat without a sender. The leaders of earlier terms may lack
+		// the entry with the change. So the heartbeat's term is at least that of the node that has applied the change.
 		r.step(&pb.Message{Type: pb.MsgHeartbeat.Enum(), Term: new(max(r.term, n.term)), Commit: new(n.applied)})
 		r.advance()
 	}
@@ -135,7 +136,7 @@ func (r *Replica) learnChange(n *note) {
 func (r *Replica) receiveVoteRequest(m *pb.Message) {
 	if string(m.Context) != transferVote {
 		hasLeader := r.leading != nil || r.now() < r.election.promisedUntil || r.awaitsSlowLeader(r.election.promisedUntil)
-		if m.GetFrom() == r.raft.BasicStatus().Lead { // the leader has resigned, so stop waiting longer for it
+		if m.GetFrom() == r.raft.BasicStatus().Lead { // a leader that asks for votes has resigned, so give it no extra time
 			r.following.pause = longestDelay{}
 		}
 		if hasLeader || !r.mayElect(m.GetIndex()) {
@@ -167,7 +168,7 @@ func (r *Replica) resign(reason string) {
 	for range 2 {
 		r.step(&pb.Message{Type: pb.MsgCheckQuorum.Enum(), From: new(raft.LocalAppendThread)})
 	}
-	if r.raft.BasicStatus().RaftState == raft.StateLeader { // a sole voter passes the check, and steps down only for a higher term
+	if r.raft.BasicStatus().RaftState == raft.StateLeader { // a sole voter passes the quorum check, so only a higher term makes it step down
 		r.step(&pb.Message{Type: pb.MsgForgetLeader.Enum(), Term: new(r.term + 1)})
 	}
 	r.advance()

@@ -69,7 +69,8 @@ func (r *Replica) load() error {
 	return r.log.Append(entries)
 }
 
-// Snapshot returns a placeholder. The real snapshot is taken when it is sent, at this position or a later one.
+// Snapshot returns a placeholder that has only the position of the last applied entry. The leader takes the real snapshot just
+// before sending it, at that position or a later one.
 func (l *entryLog) Snapshot() (*pb.Snapshot, error) {
 	return &pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(l.applied), Term: new(l.termOf(l.applied))}}, nil
 }

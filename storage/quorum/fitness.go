@@ -11,20 +11,20 @@ const (
 	// A disk is slow if its writes take longer than slowWrite, and slowFactor times as long as those of another node.
 	slowWrite  = 250 * time.Millisecond
 	slowFactor = 4
-	// maxPatience is the longest time that a leader waits before it hands over to a fitter node. It is longer than all nodes need
-	// to notice that a broker has stopped or is back.
+	// maxPatience is the longest time that a leader waits before it hands over to a node that is better suited to lead. Within
+	// this time, all nodes notice that a broker has stopped or is back.
 	maxPatience = 10 * time.Second
-	// outageGrace applies after both the leader and a follower were cut off from the brokers. The leader gets this much time to
-	// reconnect before that follower may replace it.
+	// outageGrace is how long the leader gets to reconnect to the brokers if a follower was cut off from them too. During this
+	// time, the follower does not replace the leader merely because it has reconnected first.
 	outageGrace = 5 * time.Second
 )
 
 // Reach tells which brokers a node can use, and whether clients can find it.
 type Reach struct {
-	// HasBroker means that the node reaches a broker. For a sidecar, that must be its own broker. For a gateway, any broker
-	// counts.
+	// HasBroker means that the node can reach a broker. If the node is the sidecar of one broker, only that broker counts. If the
+	// node is a gateway, any broker counts.
 	HasBroker bool
-	// IsStopping means that a sidecar's broker seems to shut down.
+	// IsStopping means that the node is a sidecar, and its own broker seems to be shutting down.
 	IsStopping bool
 	// Missed lists the running brokers that the node cannot reach. It is nil if they are unknown.
 	Missed []int32
@@ -36,7 +36,8 @@ type Reach struct {
 
 func (r Reach) hasTriedAddress() bool { return r.IsFound || r.IsLost || r.IsUnverified }
 
-// SetReach replaces the Reach values of all voters. The map's keys are node ids. The caller must not change the map afterwards.
+// SetReach tells the replica, for all voters, which brokers each can use and whether clients can find it. The map is keyed by
+// node id, and replaces the previous one. The caller must not change the map afterwards.
 func (r *Replica) SetReach(byNode map[int32]Reach) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -75,8 +76,9 @@ var (
 	slowDisk          = &defect{index: 8, reason: "its disk is slow", patience: maxPatience}
 )
 
-// defectBeside returns why the node f is less fit to lead than the other node, or nil. Only the most serious difference counts,
-// so that nodes cannot keep passing the leadership around in a circle.
+// defectBeside returns the reason why a node with the fitness f is less fit to lead than a node with the fitness other. It
+// returns nil if there is no such reason. Only the most serious difference between the two counts. Otherwise nodes with different
+// defects could keep passing the leadership around in a circle.
 func (f fitness) defectBeside(other fitness) *defect {
 	isSlower := f.writeTime > slowFactor*other.writeTime
 	knowsMissed := f.HasBroker && f.Missed != nil && other.Missed != nil
@@ -149,7 +151,7 @@ func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
 }
 
 // isFittest reports whether a follower is the best choice for the next leader. The result is false if another voter is fitter and
-// keeps up with the log. If that voter is fitter because the follower's clock is wrong, the voter need not keep up.
+// keeps up with the log. It is also false if another voter lags, but is fitter because the follower's wall clock is wrong.
 func (r *Replica) isFittest(l *leadership, id uint64) bool {
 	own := r.fitnessOf(l, id)
 	return !slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
@@ -166,10 +168,11 @@ func (r *Replica) keepsUp(f *follower) bool { return r.isRecent(f.caughtUpAt, r.
 // advantage tracks how long a follower has been better suited to lead than the leader.
 type advantage struct {
 	defect *defect // why the leader is less fit than the follower, or nil
-	// since is when the leader's current defect began. anySince is when the leader last had no defect at all.
+	// since is when the value in the field defect began to apply. anySince is since when some defect has applied without a break,
+	// even if the defect has changed.
 	since, anySince instant
 	comparedAt      instant
-	// outageAt is the latest time at which neither the leader nor this follower could reach a broker.
+	// outageAt is the latest time at which both the leader and this follower were cut off from the brokers.
 	outageAt instant
 }
 
@@ -200,8 +203,8 @@ func (r *Replica) hasLasted(a advantage) bool {
 	return r.now()-a.since >= a.defect.patience || r.now()-a.anySince >= maxPatience
 }
 
-// yieldIfFitter hands the leadership to a follower that has been fitter for long enough. Call it right after the follower has
-// answered, because under load that is the only moment at which it has the whole log.
+// yieldIfFitter hands the leadership to a follower that has been better suited to lead for long enough. Call it right after the
+// follower has answered. The follower needs the whole log to take over, and under load it has the whole log only at that moment.
 func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
 	f := l.followers[id]
 	r.compareWith(l, id)
@@ -237,11 +240,12 @@ func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defec
 	if err := r.transfer(r.ctx, l, node, d.reason); err != nil {
 		r.warn("could not hand over the leadership", err)
 	}
-	l.yieldsFor, to.advantage.defect = nil, nil // start the wait for the next attempt from zero
+	l.yieldsFor, to.advantage.defect = nil, nil // the follower must again be fitter for a while before the next attempt
 }
 
-// remeasureDisks writes an empty entry to measure the disks again, if a handover depends on the durations of earlier writes.
-// Otherwise those durations would never be updated in an idle quorum, or in one whose requests all wait for a stalled leader.
+// remeasureDisks writes an empty entry, so that the nodes measure the speed of their disks again. It does so if the decision
+// about a handover depends on these measurements. Without the entry, the measurements would never be updated in an idle quorum,
+// or while all requests wait for a stalled leader.
 func (r *Replica) remeasureDisks(l *leadership) {
 	isWriting := !r.appends.isIdle() && !r.isStalled()
 	if isWriting || l.isHandingOver || !r.members.isVoter(r.id) {

@@ -20,7 +20,8 @@ const (
 )
 
 // SecondQuorumError is passed to Options.Fatal if this node's quorum began while another quorum with the same cluster id existed.
-// The caller must not open the log again, because the next start may not reach the other quorum and so miss the conflict.
+// The caller must not open the log again. If the other quorum were unreachable at that time, this node would run without noticing
+// the conflict.
 type SecondQuorumError struct {
 	Node    int32 // a member of the other quorum
 	Address string
@@ -30,7 +31,8 @@ func (e *SecondQuorumError) Error() string {
 	return fmt.Sprintf("node %d at %q belongs to another quorum with the same cluster id", e.Node, e.Address)
 }
 
-// founding keeps nodes with empty folders from replacing an existing quorum. See doc.go.
+// founding is the state that keeps nodes with empty data folders from starting a new quorum in place of an existing one. See
+// doc.go.
 type founding struct {
 	// hasLog is keyed by node id. The value is true if that node's latest hello showed a quorum that has already begun.
 	hasLog map[int32]bool
@@ -38,15 +40,15 @@ type founding struct {
 	hasSearched bool
 }
 
-// newOrigin returns a name that identifies a new log. The founding time is part of the name, and not a field of its own, because
-// leaders of older releases drop unknown fields.
+// newOrigin returns a name that identifies a new log. The name begins with the current time. A separate field for the time would
+// get lost, because leaders that run older releases drop unknown fields.
 func newOrigin() string { return time.Now().UTC().Format(originTime) + "/" + rand.Text() }
 
 // foundedAt returns the timestamp in a value of roster.Origin. It is "" for the quorums of older releases.
 func foundedAt(origin string) string { return origin[:strings.IndexByte(origin, '/')+1] }
 
-// extent returns the number of voters in the sender's quorum, and the last index of the sender's log. If Last is not set, it
-// estimates both from Floors.
+// extent returns the number of voters in the sender's quorum, and the last index of the sender's log. If h.Last is not set, it
+// estimates both numbers from h.Floors, which has a stored log index for each member.
 func (h *hello) extent() (voters int, last uint64) {
 	if h.Last > 0 {
 		return h.Voters, h.Last
@@ -80,8 +82,8 @@ func (r *Replica) meet(h *hello) error {
 	return nil
 }
 
-// yieldsTo reports whether this node's quorum must give way to the sender's. A quorum that has already served gives way only if
-// the other one is both older and larger.
+// yieldsTo reports whether this node must stop because the sender of h belongs to a second quorum with the same cluster id. If
+// this node's log already has entries, it stops only if the other quorum is both older and larger.
 func (r *Replica) yieldsTo(h *hello) bool {
 	voters, last := h.extent()
 	if r.log.last <= bootstrapIndex {
@@ -123,8 +125,8 @@ func (r *Replica) checkFounders() error {
 	return nil
 }
 
-// searchLoop exchanges hello messages with all bootstrap addresses at the start. Later it repeats that only with the addresses
-// that do not belong to members.
+// searchLoop looks for an existing quorum by exchanging hello messages with the bootstrap addresses. The first round contacts all
+// of them except this node's own. Later rounds run only on the leader, and skip the addresses of members.
 func (r *Replica) searchLoop() {
 	for ok := true; ok; ok = wait(r.ctx, time.After(searchInterval)) {
 		var calls sync.WaitGroup
@@ -135,7 +137,7 @@ func (r *Replica) searchLoop() {
 		r.mu.Lock()
 		if !r.founding.hasSearched {
 			r.founding.hasSearched = true
-			if len(r.members.Members) == 1 && r.election.promisedUntil == 0 { // a sole node can campaign right after the search
+			if len(r.members.Members) == 1 && r.election.promisedUntil == 0 { // a sole node may campaign as soon as it has tried all bootstrap addresses
 				r.election.campaignAt = 0
 				r.tick()
 			}

@@ -101,8 +101,9 @@ func (r *Replica) releaseProposals(l *leadership) {
 	}
 }
 
-// successor returns a voter that can lead and has the whole log, or 0. It also reports whether a voter may still catch up. If
-// node is anyNode, it considers only the voters for which isFittest is true.
+// successor returns the raft id of a voter that can lead and has the whole log, or 0. It considers the voter with the given node
+// id or, for anyNode, the voters for which isFittest is true. The result isPossible reports whether one of these voters can lead,
+// even if it must catch up first.
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
 		if !r.canTakeOver(l, id) {
@@ -120,8 +121,9 @@ func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bo
 	return to, isPossible
 }
 
-// handOver ends the term and asks a voter to start an election at once. In that election, voters ignore their promise not to
-// vote, on which the leader's lease relies. So the lease must end first, and must not resume if the election is late.
+// handOver ends the term and asks a voter to start an election at once. The leader's lease relies on the voters' promises not to
+// vote, but voters ignore those promises in this election. So the lease must end first, and must not resume if the election is
+// late.
 func (r *Replica) handOver(to uint64, reason string) {
 	term := r.term
 	if d := r.leading.yieldsFor; d != nil {

@@ -30,7 +30,7 @@ type leadership struct {
 	// majoritySilentAt is when the leader resigns, unless more responses arrive.
 	majoritySilentAt instant
 
-	unfitAt       [maxDefects]instant // by defect.index: when a voter was last fitter than the leader
+	unfitAt       [maxDefects]instant // indexed by defect.index: when that defect last made the leader less fit than a voter
 	yieldsFor     *defect             // the reason for the handover that the leader has begun by itself, or nil
 	isHandingOver bool
 	held          [][]byte // proposals that wait during a handover
@@ -66,7 +66,7 @@ type follower struct {
 }
 
 func (r *Replica) beginLeadership() {
-	if r.recovery.isActive { // a recovering node wins only with all votes, so no voter has a better log
+	if r.recovery.isActive { // all voters have voted for this node, so none has a newer log and the recovery can end
 		r.setRecovering(false)
 	}
 	r.leading = &leadership{

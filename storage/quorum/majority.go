@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// rollCall appends an empty entry, and waits until a majority of the given members has stored it. Unlike a heartbeat,
-// this also tests their disks. If no majority does so in time, rollCall returns the missing members. It unlocks r.mu
-// meanwhile, but lets no other change begin.
+// rollCall appends an empty entry, and waits until a majority of the given members has stored it. Unlike a heartbeat, this also
+// tests their disks. If no majority does so in time, rollCall returns the missing members. It unlocks r.mu while it waits, but
+// lets no other change of the voters begin.
 func (r *Replica) rollCall(ctx context.Context, l *leadership, ids []uint64) (missing []uint64, err error) {
 	l.isProbing = true
 	defer func() { l.isProbing = false }()
@@ -51,8 +51,8 @@ func (r *Replica) checkRemoval(ctx context.Context, l *leadership, id uint64) er
 		ErrNoMajority, r.members.Members[id].Node, strings.Join(names, ", "))
 }
 
-// checkAddition refuses to add a voter that does not store new entries. Adding a working voter cannot cost the quorum its
-// majority.
+// checkAddition refuses to add a voter that does not store new entries. It need not check the other voters, because a quorum
+// cannot lose its majority by adding a working voter.
 func (r *Replica) checkAddition(ctx context.Context, l *leadership, id uint64) error {
 	missing, err := r.rollCall(ctx, l, []uint64{id})
 	if len(missing) == 0 {

@@ -15,8 +15,8 @@ import (
 	"github.com/kcoord/kcoord/storage/raftlog"
 )
 
-// bootstrapIndex is the raft index at which the logs of the first voters begin. No entry exists at this index, so every other
-// node must start from a snapshot.
+// bootstrapIndex is the raft index at which the logs of the first voters begin. No entry exists at this index, so the leader
+// cannot send a log from its beginning. A node that joins later must therefore start from a snapshot.
 const bootstrapIndex = 1
 
 // roster is the replicated description of the members. Each change of the membership contains the whole next roster.
@@ -28,7 +28,8 @@ type roster struct {
 	Founders []uint64          `json:"founders"`
 	Origin   string            `json:"origin"`
 	Members  map[uint64]Member `json:"members"`
-	// Floors maps each member to a committed index that it once had on disk.
+	// Floors maps each member's raft id to a committed log index that the member once had on disk. A member whose log ends before
+	// that index has lost entries.
 	Floors map[uint64]uint64 `json:"floors"`
 	// Barred lists the raft ids of the members that the operator has removed, even after they have left Members. Auto-join never
 	// makes them voters. An id leaves this list when the operator adds the member as a voter again.

@@ -43,7 +43,7 @@ const (
 	flagWrongClock
 	flagHasYielded
 
-	// flagsUnreliable mark a node on which the quorum cannot rely.
+	// flagsUnreliable combines the flags that each mean that the quorum cannot rely on a node.
 	flagsUnreliable = flagRetired | flagRecovering | flagStalled
 )
 

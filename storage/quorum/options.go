@@ -28,8 +28,8 @@ type Options struct {
 	Voters []Member
 	// Static means that the voters never change. They are then identified by their node id alone.
 	Static bool
-	// Joins means that this voter expects its static quorum to exist already. It begins a new quorum only if all voters have
-	// answered, and all have empty logs.
+	// Joins means that this voter expects its static quorum to exist already. The node then starts a new quorum only if all
+	// voters have answered, and all have empty logs.
 	Joins bool
 	// Bootstrap has addresses at which this node asks for the leader, in addition to those of the members it knows.
 	Bootstrap []string
@@ -55,8 +55,9 @@ type Options struct {
 	// backend fails with storage.ErrDeposed, even if Lead has not returned yet. After that, the function stop that Lead returns
 	// is called. The calls of Lead and stop never overlap. If Lead returns an error, this node gives up the leadership.
 	Lead func(term storage.Term, backend *raftlog.Term) (stop func(), err error)
-	// Drain is called before an orderly handover, while the backend of Lead still works. It must return soon after the context
-	// ends. The function resume is called after the attempt, and must not block. Drain is optional.
+	// Drain is called before an orderly handover of the leadership, while the backend that was passed to Lead still works. It
+	// must return soon after the context ends. The function that Drain returns is called after the handover has succeeded or
+	// failed, and must not block. Drain is optional.
 	Drain func(context.Context) (resume func())
 	// Finalized returns the finalized metadata version, or 0 if it is unknown. AddVoter refuses nodes that do not
 	// support it. The function is optional.
@@ -85,8 +86,8 @@ type Options struct {
 	// SnapshotBytesPerSecond limits the speed at which the leader sends snapshots. The default is 64 MiB.
 	SnapshotBytesPerSecond int64
 
-	// beforeSync and beforeApply let tests simulate a slow disk. A delay inside pebble would not work, because fake time stands
-	// still if pebble waits with a lock held.
+	// beforeSync and beforeApply let tests simulate a slow disk. The tests cannot put the delay inside pebble: pebble would sleep
+	// with a lock held, and that stops the tests' fake clock.
 	beforeSync, beforeApply func()
 	// wallClock lets tests give each node its own time.
 	wallClock func() time.Time

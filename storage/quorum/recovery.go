@@ -12,8 +12,8 @@ var errDiverged = errors.New("this node's log contradicts the leader's, so one o
 	"if the leader runs on the copy, stop it, and start this node again; otherwise rename this node's folder, and follow " +
 	"https://github.com/kcoord/kcoord/blob/main/docs/operate/quorum.md#replace-a-disk")
 
-// ErrLedOnOldCopy is passed to Options.Fatal if this node has committed entries on an incomplete log. The caller must not open
-// the log again, because the quorum would overwrite these entries.
+// ErrLedOnOldCopy is passed to Options.Fatal if this node has committed entries as the leader while its log was incomplete. The
+// caller must not open the log again, because the quorum would overwrite the entries that this node has committed.
 var ErrLedOnOldCopy = errors.New("this node has led although it lacked some of the quorum's data, probably on an old copy of its folder")
 
 // recovery is the state of a node that has lost entries which it had acknowledged. See doc.go.
@@ -22,7 +22,8 @@ type recovery struct {
 	// until is the index that this node must apply to end its recovery: the last index of the leader's log, from a heartbeat
 	// after the loss. It is 0 until the node has heard from a leader.
 	until uint64
-	// lacksMatch means that this node's log lacks an entry that the node has acknowledged, according to the current heartbeat.
+	// lacksMatch means that this node has lost an entry: the current heartbeat says that the node has acknowledged the entry, but
+	// its log does not have it.
 	lacksMatch bool
 	// hasLed means that this process has committed entries as a leader.
 	hasLed bool
@@ -35,8 +36,8 @@ type grantedVote struct {
 	isRecovering bool // the node that granted the vote has lost log entries
 }
 
-// beginRecovery marks the node as having lost log entries. It fails if the node has already committed entries as a leader with
-// its incomplete log.
+// beginRecovery records that this node has lost log entries. It fails if this process has already committed entries as the
+// leader, because it did so with an incomplete log.
 func (r *Replica) beginRecovery() error {
 	if r.recovery.hasLed {
 		return ErrLedOnOldCopy
@@ -49,7 +50,7 @@ func (r *Replica) beginRecovery() error {
 	r.setRecovering(true)
 	if r.leading != nil {
 		r.resign("it has lost log entries")
-	} else if r.state == raft.StateCandidate { // a higher term discards the votes that are already counted or queued
+	} else if r.state == raft.StateCandidate { // raise the term, so that raft discards the votes that it has counted or queued
 		r.step(&pb.Message{Type: pb.MsgForgetLeader.Enum(), Term: new(r.term + 1)})
 	}
 	return nil
@@ -86,17 +87,19 @@ func (r *Replica) checkHeartbeat(m *pb.Message, n *note) error {
 	return nil
 }
 
-// resetProgress makes the leader forget what a follower has acknowledged. Raft does this only in a new term, so the
-// leader hands over to itself.
+// resetProgress makes the leader forget what a follower has acknowledged. Raft forgets this only in a new term. So the leader
+// resigns, and then starts an election with itself as the candidate.
 func (r *Replica) resetProgress() {
 	r.resign("a follower has lost log entries, and can only catch up in a new term")
 	r.election.takeOver = &pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: new(r.id), Term: new(r.term)}
 	r.applies.wake.send()
 }
 
-// trustedVotes records a granted vote, and returns the votes that may be counted now. A recovering node has lost log entries. If
-// this node or the sender is recovering, the vote counts only once all voters have voted for this node. That proves that no voter
-// has a newer log than this node. In addition, at least one voter must have an intact log.
+// trustedVotes records a granted vote, and returns the votes that may be counted now.
+//
+// A node is recovering if it has lost log entries and has not caught up yet. If this node or the sender is recovering, the vote
+// counts only when two conditions hold. First, all voters have voted for this node, which proves that none has a newer log.
+// Second, at least one voter is not recovering.
 func (r *Replica) trustedVotes(m *pb.Message, n *note) []*pb.Message {
 	c := &r.recovery
 	if c.votes == nil {

@@ -78,7 +78,8 @@ func (r *Replica) register(address string) {
 	}
 }
 
-// serveRegistration queues a node's description for the roster, and makes the node a voter if it asks for that.
+// serveRegistration queues a node's description for the replicated list of members. It also makes the node a voter if the node
+// asks to become one.
 func (r *Replica) serveRegistration(h *hello) {
 	r.mu.Lock()
 	l := r.leading
@@ -98,7 +99,7 @@ func (r *Replica) serveRegistration(h *hello) {
 		return
 	}
 	var err error
-	if hasOld && isOldSilent { // two running nodes with one node id must not replace each other forever
+	if hasOld && isOldSilent { // if the old voter still ran, the two nodes would keep replacing each other
 		err = r.RemoveVoter(r.ctx, old.Node, old.Directory)
 	}
 	if err == nil {

@@ -12,8 +12,8 @@ const (
 	delayFactor = 8
 	// delayMemory is how long a node remembers a delay.
 	delayMemory = 10 * time.Second
-	// maxSilence caps the extended wait for a slow peer (see delayFactor), so that a FetchTimeout that is already high is not
-	// multiplied.
+	// maxSilence caps the extended wait for a slow peer (see delayFactor). Without the cap, a node whose FetchTimeout is already
+	// high could wait several times that long.
 	maxSilence = 3 * time.Second
 )
 
@@ -26,8 +26,9 @@ type seenDelay struct {
 // longestDelay tracks the longest delay that was observed recently.
 type longestDelay struct {
 	seenDelay
-	// next is the runner-up, which takes over when the longest delay is older than delayMemory. It is the longest delay seen in
-	// the second half of that period. Without next, one timely message would shorten the timeouts during a lasting overload.
+	// next replaces the longest delay once that is older than delayMemory. It is the longest delay that was observed in the
+	// second half of that period. Without next, the longest delay would be replaced by whichever delay is observed first. One
+	// timely message could then shorten the timeouts during a lasting overload.
 	next seenDelay
 }
 
@@ -60,8 +61,8 @@ func (r *Replica) silentAt(f *follower) instant {
 // awaitsSlowLeader reports whether a follower should postpone its campaign or its vote, because the leader has been slow lately.
 // The argument due is when the campaign or vote became due.
 //
-// The pause during a failover also counts as slowness, because all clients reconnect after it. If the leader's connection is
-// gone, as after its process has ended, the leader gets no extra time.
+// The gap in messages during a failover also counts as slowness, because the new leader is then busy with all the clients that
+// reconnect. The leader gets no extra time if its connection is closed, for example because its process has ended.
 func (r *Replica) awaitsSlowLeader(due instant) bool {
 	f := &r.following
 	if p := r.peers[r.raft.BasicStatus().Lead]; p == nil || p.incoming == nil {

@@ -21,18 +21,18 @@ const (
 	// snapshotRetainFactor raises the limit Options.RetainBytes while a member catches up from a snapshot. The higher limit
 	// applies only to the entries after that snapshot.
 	snapshotRetainFactor = 8
-	// snapshotTimeout is how long a transfer may make no progress.
+	// snapshotTimeout is how long the transfer of a snapshot may go without progress.
 	snapshotTimeout  = 30 * time.Second
 	progressInterval = 2 * time.Second
 )
 
-// snapshots is the state of transfers in both directions.
+// snapshots is the state of the snapshots that this node sends and receives.
 type snapshots struct {
 	// sending is a semaphore that is held during a transfer. Sending one snapshot at a time bounds the load on the leader.
 	sending chan struct{}
-	// receiving is the latest transfer to this node.
+	// receiving is the latest snapshot transfer to this node.
 	receiving atomic.Pointer[download]
-	// installing is set from the moment raft sees a snapshot until it is durable.
+	// installing is set from the moment raft sees a received snapshot until that snapshot is durable.
 	installing      *incomingSnapshot
 	sent, installed uint64
 }
@@ -44,7 +44,7 @@ type incomingSnapshot struct {
 	isAccepted bool // raft has accepted the snapshot
 }
 
-// snapshotHeader precedes the stream. The receiver answers with a frame when it has installed the snapshot.
+// snapshotHeader is sent before the bytes of a snapshot. The receiver answers with a frame when it has installed the snapshot.
 type snapshotHeader struct {
 	Term uint64 `json:"term"`
 	Size int64  `json:"size"`
@@ -136,7 +136,7 @@ func (r *Replica) sendSnapshot(ctx context.Context, to, term uint64) (err error)
 	return link.ReadJSON(c, &struct{}{})
 }
 
-// upload writes at a limited speed.
+// upload writes a snapshot to a connection at a limited speed.
 type upload struct {
 	ctx            context.Context
 	conn           net.Conn
@@ -224,8 +224,8 @@ func (r *Replica) install(staged *raftlog.Snapshot, from *hello, term uint64) (e
 	}
 	r.mu.Lock()
 	defer r.unlock()
-	// Wait until nothing uses the old database or the old configuration, because the snapshot replaces both. From then on, raft
-	// applies no further entry until the snapshot is durable.
+	// The snapshot replaces the database and raft's configuration, so wait until nothing uses either of them. Once raft has
+	// accepted the snapshot, it applies no further entry until the snapshot is durable.
 	err = r.await(r.ctx, func() bool {
 		return term < r.term || r.snapshots.installing == nil && r.applies.isIdle() && !r.isServing
 	})

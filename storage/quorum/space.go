@@ -2,9 +2,9 @@ package quorum
 
 import "github.com/kcoord/kcoord/internal/diskspace"
 
-// majoritySpace returns the disk usage of the emptiest majority of the voters: the lowest level that a majority does not exceed.
-// A voter that does not answer is assumed to be as full as the fullest voter that does. So a silent voter never improves the
-// result, and never makes it worse than every known disk.
+// majoritySpace returns the lowest level of disk usage such that a majority of the voters is at or below it. A voter that does
+// not answer counts as having the same level as the fullest voter that does. So a silent voter never lowers the result, and never
+// raises it above the fullest known disk.
 func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 	var fullest diskspace.Level
 	needed := -r.members.majority(func(id uint64) instant {
@@ -14,7 +14,7 @@ func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 				return -instant(diskspace.Never)
 			}
 			level = f.space
-			if level == diskspace.Exhausted { // at this level a follower stores no entries, unlike a leader
+			if level == diskspace.Exhausted { // a follower at this level stores no entries, so it is like a leader at Blocked
 				level = diskspace.Blocked
 			}
 		}
@@ -30,9 +30,10 @@ func (r *Replica) lacksSpace(l *leadership, space diskspace.Level) bool {
 	return space >= diskspace.Full && r.majoritySpace(l) < diskspace.Full
 }
 
-// hasRoomForEntries reports whether this follower has the disk space to store new entries. A follower does not use its disk's
-// reserve as long as the other nodes can commit without it. It uses the reserve once the leader refuses offset commits for lack
-// of space. There are few entries then, and they include the deletions that free space.
+// hasRoomForEntries reports whether this follower has the disk space to store new entries. The follower keeps most of its
+// reserved disk space free as long as the other nodes can commit without this follower. Once the leader refuses offset commits
+// for lack of space, the follower uses the rest of the reserve too. At that point the leader writes few entries, and they include
+// the deletions that free space.
 func (r *Replica) hasRoomForEntries() bool {
 	own := r.o.Space.Usage().Level
 	return own < diskspace.Scarce || own < diskspace.Exhausted && r.following.space >= diskspace.Full

@@ -40,8 +40,8 @@ type Status struct {
 	LastIndex, Committed, Applied, Lag uint64
 	// CaughtUp means that this node has reached the leader's commit index at least once since it started.
 	CaughtUp bool
-	// AwaitsVote means that this node should be a voter, but is not a full one yet. Either auto-join has not finished, or the
-	// voter with this node id still has the directory id of an earlier disk.
+	// AwaitsVote means that this node should be a voter, but has not finished becoming one. Either auto-join is still in
+	// progress, or the list of voters has this node's id with the directory id of an earlier disk.
 	AwaitsVote bool
 	// The counters start at zero with the process.
 	Elections, LeaderChanges, SnapshotsSent, SnapshotsInstalled uint64
@@ -82,7 +82,8 @@ type view struct {
 	changed       chan struct{}
 }
 
-// publish replaces the view.
+// publish stores the current term and leader in r.view, where requests read them without a lock. It also wakes those who wait for
+// a change.
 func (r *Replica) publish() {
 	old := r.view.Load()
 	v := *old
@@ -200,8 +201,9 @@ func (r *Replica) progressOf(id uint64, m Member) Progress {
 	return p
 }
 
-// CheckVersion returns an error that names a member whose build does not support a metadata version. On the leader, it skips
-// observers that have not answered recently, because AddVoter checks an observer's versions again.
+// CheckVersion checks that the members' builds support a metadata version. The error names a member whose build does not. On the
+// leader, CheckVersion skips observers that have not answered recently. AddVoter checks their versions before they can become
+// voters.
 func (r *Replica) CheckVersion(version int16) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

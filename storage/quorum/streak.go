@@ -22,8 +22,9 @@ const (
 	maxDefects = 64 / countBits
 )
 
-// streak counts the recent attempts to hand over the leadership, including the failed ones. It packs one counter of countBits
-// bits for each defect (a reason to prefer another leader). Heartbeats carry the counts to the next leader.
+// streak counts the recent attempts to hand over the leadership, including the failed ones. It has a separate counter for each
+// defect (a reason to prefer another leader), and each counter takes countBits bits. The leader sends the counts in its
+// heartbeats, so that the next leader knows them.
 type streak uint64
 
 func (s streak) count(d *defect) int { return int(s >> (countBits * d.index) & maxCount) }
@@ -42,8 +43,8 @@ func (r *Replica) setStreak(s streak) {
 }
 
 // forgetCalmDefects resets the count of handovers for each defect (a reason to prefer another leader) that has been absent for
-// calmTime. A high count pauses handovers, so each count is reset separately. Otherwise one lasting defect would keep the leader
-// from handing over for a later, more serious one.
+// calmTime. A high count pauses the handovers for its defect. If the counts were only reset together, one lasting defect would
+// keep them all high. The leader could then not hand over for a later, more serious defect.
 func (r *Replica) forgetCalmDefects(l *leadership) {
 	for index, unfitAt := range l.unfitAt {
 		if r.now()-max(l.electedAt, unfitAt) > calmTime {
@@ -52,15 +53,16 @@ func (r *Replica) forgetCalmDefects(l *leadership) {
 	}
 }
 
-// isPaused reports whether handovers for a defect are paused, because too many recent ones have not helped. The leader then stays
-// in spite of the defect. A write that hangs ends the pause, because such a leader serves no client.
+// isPaused reports whether handovers for a defect (a reason to prefer another leader) are paused, because too many recent ones
+// have not helped. This node then remains the leader in spite of the defect. The pause ends if one of this node's disk writes
+// hangs, because the node can then serve no client.
 func (r *Replica) isPaused(l *leadership, d *defect) bool {
 	further := r.election.streak.count(d) - min(len(r.members.Voters), maxCount-maxDoublings)
 	return further >= 0 && r.busyTime() <= calmTime && r.now()-l.electedAt < firstPause<<min(further, maxDoublings)
 }
 
-// hasUntriedRival reports whether the leader should skip the follower id when it chooses a successor. That is so if this follower
-// has recently led and handed over, and an equally fit follower has not.
+// hasUntriedRival reports whether the leader should skip the given follower when it chooses a successor. The result is true if
+// this follower has recently led and handed over, while an equally fit follower has not done so.
 func (r *Replica) hasUntriedRival(l *leadership, id uint64, d *defect) bool {
 	if r.election.streak.count(d) == 0 || l.followers[id].flags&flagHasYielded == 0 {
 		return false

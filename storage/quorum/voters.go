@@ -188,9 +188,9 @@ func (r *Replica) checkLeader() (*leadership, error) {
 	return r.leading, nil
 }
 
-// admitChange checks that this node leads, that the errors passed as defects are all nil, and that no other change of the voters
-// is pending. If the leader has begun the pending change without a request, admitChange waits for that change instead of failing.
-// Kafka's tools do not expect such changes.
+// admitChange checks that this node leads, that the arguments in defects are all nil, and that no other change of the voters is
+// pending. The leader also starts some changes by itself, without a request. Kafka's tools do not expect those, so admitChange
+// waits for such a change to finish instead of failing.
 func (r *Replica) admitChange(ctx context.Context, defects ...error) (*leadership, error) {
 	l, err := r.checkLeader()
 	if err = cmp.Or(err, cmp.Or(defects...)); err != nil {

@@ -11,8 +11,8 @@ import (
 
 // Purge implements storage.Compactor. All nodes purge the shard, but Purge returns as soon as this node has done so.
 //
-// The raft entry lists the tombstones that stay, not those to delete. This is because nodes clean their logs at different times,
-// so a follower may have tombstones that the leader no longer sees.
+// Nodes clean their logs at different times, so a follower may have tombstones that the leader no longer sees. The leader could
+// not name those for deletion. So the raft entry lists the tombstones that stay.
 func (t *Term) Purge(shard storage.ShardID, forget func(key []byte) bool) error {
 	end, err := t.backend.DurableEnd(shard)
 	if err != nil || end == 0 {

@@ -55,8 +55,8 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	return snap, nil
 }
 
-// check looks for damage in the files other than pebble's tables. The tables are checked one by one during the transfer, so that
-// the transfer never stalls.
+// check looks for damage in the snapshot's files, except for pebble's tables. Checking all tables in advance would stall the
+// transfer, so they are checked one by one as they are transferred.
 func (s *Snapshot) check() error {
 	_, err := pebblecheck.Check(s.fs, s.fs.PathJoin(s.dir, "db"))
 	return err

@@ -44,7 +44,7 @@ var (
 	epochKey      = []byte{pebblelog.ReplicaSpace, 'c'} // coordinator epoch
 	membershipKey = []byte{pebblelog.ReplicaSpace, 'm'}
 	truncatedKey  = []byte{pebblelog.ReplicaSpace, 't'} // term, index
-	voteKey       = []byte{pebblelog.ReplicaSpace, 'v'} // term, for, commit, one byte for Recovering
+	voteKey       = []byte{pebblelog.ReplicaSpace, 'v'} // the fields of Vote: Term, For, Commit, and one byte for Recovering
 )
 
 // entryKey returns the key of an entry. Its value is the term, one byte for the type, and the data.

@@ -91,8 +91,9 @@ func ReadState(fs vfs.FS, dir string) (st State, err error) {
 	return st, err
 }
 
-// Bootstrap begins a quorum, as if the entries up to a position had been applied and truncated. Nodes that join later
-// therefore get a snapshot, which includes the records that the folder already has.
+// Bootstrap makes the Store the start of a new quorum's log, as if the entries up to a position had been applied and truncated.
+// Nodes that join later cannot get those entries, so they get a snapshot. That snapshot includes the records that the folder had
+// before Bootstrap.
 func (s *Store) Bootstrap(at Position, membership []byte) error {
 	s.replacing.Lock()
 	defer s.replacing.Unlock()

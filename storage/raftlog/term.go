@@ -32,8 +32,8 @@ var (
 // Lead begins a term in which this node leads.
 //
 // The Term calls propose from any goroutine. For each such call, the owner of the Store must either append the data exactly once,
-// as an entry of this term, or call Depose. After Depose, it must ignore proposals. The callback current checks the lease.
-// Neither callback may block.
+// as an entry of this term, or call Depose. After Depose, the owner must ignore proposals. The callback named current reports
+// whether this node's lease as the leader is still valid. Neither callback may block.
 //
 // REQUIRES: this node has applied all entries of earlier terms.
 func (s *Store) Lead(t storage.Term, propose func(data []byte), current func() bool) (*Term, error) {
@@ -75,8 +75,8 @@ func (t *Term) RaiseEpoch(atLeast int32) (int32, error) {
 	return int32(epoch), err
 }
 
-// Checkpoint makes every node take a checkpoint of the same records. The folder must be within Options.Checkpoints. Other
-// nodes use the same path within their own folder. The results describe this node's checkpoint.
+// Checkpoint makes every node take a checkpoint of the same records. The folder dir must be within Options.Checkpoints. Each
+// other node uses the same relative path within its own Options.Checkpoints. The results describe this node's checkpoint.
 func (t *Term) Checkpoint(dir string) (bytes int64, err error) {
 	name, err := filepath.Rel(t.checkpoints, dir)
 	if err != nil {

@@ -10,11 +10,12 @@ import (
 // CRC-32C and CRC-32 together take 0.2 % of the file's size.
 const checkpointEvery = 4 << 10
 
-// Checksums returns a function that checks the checksum of a batch in a file, like HasValidChecksum. The batch must begin at the
-// position from or later. The argument head needs only the batch's first HeaderSize bytes, or all bytes of a shorter batch.
+// Checksums returns a function, isValid, that checks the checksum of a batch in a file, like HasValidChecksum. The batch's
+// position must be at least the argument from. The argument head must contain at least the batch's first HeaderSize bytes, or the
+// whole batch if it is shorter.
 //
-// All calls together read the file once for each checksum algorithm, and each call reads at most 8 KiB more. So a search for a
-// valid batch can afford to try every position, even if the bytes there claim a huge length.
+// All calls of isValid together read the file once for each checksum algorithm, and each call reads at most 8 KiB more. So a
+// search for a valid batch can afford to try every position, even if the bytes there claim a huge length.
 //
 // REQUIRES: Peek has accepted the batch, and the batch ends within the file.
 func Checksums(file io.ReaderAt, from int64) (isValid func(position int64, head []byte) (bool, error)) {

@@ -24,8 +24,8 @@ var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 // codecs holds the reusable state of the compression libraries. Each part is created on first use.
 type codecs struct {
 	plain []byte // the result of the last decompression
-	// onPiece is called after each piece of output during a decompression, and may remove bytes from plain. It is set only while
-	// expand runs.
+	// onPiece is called each time a decompression has appended a piece of output to the field plain. It may remove bytes from
+	// that field. It is set only while the method expand runs.
 	onPiece func() error
 
 	gzipIn     bytes.Reader
@@ -110,8 +110,9 @@ func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
 			return err
 		}
 	}
-	// The library may report a block as damaged if the block does not fit into the buffer. With spare space for two more blocks,
-	// that happens only after the output has exceeded size.
+	// The library may report a block as damaged when the buffer is merely too small. So the buffer gets spare space for two
+	// blocks beyond size. Then such a false error occurs only if the output is already longer than size, and the loop can
+	// recognize it.
 	const spare = 2 * 128 << 10
 	for size := max(cap(c.plain)-spare, 4*len(data), 256<<10); ; size *= 4 {
 		size = min(size, limit)

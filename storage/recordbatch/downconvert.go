@@ -17,12 +17,12 @@ type Down struct {
 	MaxPlain int
 }
 
-// DownConvert appends a message set with the records of a Fetch response, which may have any format. It drops headers,
-// control batches and a truncated last batch. It keeps the codec, except that zstd becomes uncompressed. It splits large
-// compressed batches, so a message exceeds o.MaxBytes only if a single record does. It is safe for concurrent use.
+// DownConvert appends a message set with the records of a Fetch response, which may have any format. It drops headers, control
+// batches and a truncated last batch. It keeps the codec, except that zstd becomes uncompressed. It splits large compressed
+// batches, so a message exceeds o.MaxBytes only if a single record does. It is safe for concurrent use.
 //
-// The result next is the offset after the last batch that was read completely, and at least o.From. The caller can fetch
-// from there if no record survived. After an error, out has the messages of the batches before the bad one.
+// The result next is the offset after the last batch that was read completely, and at least o.From. If all records were dropped,
+// the caller can fetch again from next. After an error, out has the messages of the batches before the bad one.
 func DownConvert(dst, records []byte, o Down) (out []byte, next int64, err error) {
 	c := converters.Get().(*converter)
 	defer c.release()
@@ -62,7 +62,7 @@ type setWriter struct {
 
 func (w *setWriter) full() bool { return len(w.out)-w.start >= max(w.MaxBytes, 1) }
 
-// writeBatch converts the current batch. It returns false if the set became full before the last record.
+// writeBatch converts the current batch. It returns false if the output reached MaxBytes before the batch's last record.
 func (w *setWriter) writeBatch() bool {
 	m := message{magic: min(w.Magic, w.in.magic)}
 	if m.magic == 1 {
@@ -103,8 +103,8 @@ func (w *setWriter) addPending(m message) {
 	w.pending = m.appendTo(w.pending)
 }
 
-// flush writes the pending messages in a wrapper. It writes them uncompressed if they fit into MaxBytes but their
-// wrapper does not.
+// flush compresses the pending messages into one wrapper message, and writes that. If the wrapper would exceed MaxBytes but the
+// uncompressed messages fit, flush writes them uncompressed.
 func (w *setWriter) flush() {
 	if len(w.pending) == 0 {
 		return

@@ -94,7 +94,7 @@ func (c *codecs) decodeLZ4Block(block []byte, maxBlock, limit int) error {
 	}
 	n, err := lz4.UncompressBlock(block, c.reserve(min(possible, allowed), limit))
 	if err != nil && allowed < possible {
-		return ErrTooLarge // the library has the same error for a short buffer and a damaged block
+		return ErrTooLarge // the buffer may be too short: the library's error does not distinguish that from a damaged block
 	}
 	c.plain = c.plain[:len(c.plain)+n]
 	return err

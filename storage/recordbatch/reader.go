@@ -70,7 +70,8 @@ func (r *reader) fail(err error) {
 	}
 }
 
-// records iterates over the records of the current batch. They are valid until the next call. Check r.err afterwards.
+// records iterates over the records of the current batch. The records are valid until this method is called again. Check r.err
+// after the iteration.
 func (r *reader) records(yield func(Record) bool) {
 	switch m := &r.message; {
 	case r.magic == 2:
@@ -166,7 +167,7 @@ func (s *innerSet) findBase() error {
 	return nil
 }
 
-// read yields the whole messages in plain, and returns the bytes after them.
+// read yields each complete message in plain, and returns the bytes after the last one.
 func (s *innerSet) read(plain []byte, yield func(Record) bool) (rest []byte, wantsMore bool, _ error) {
 	var m message
 	for size, ok := completeSize(plain); ok; size, ok = completeSize(plain) {

@@ -92,9 +92,9 @@ func HasValidChecksum(batch []byte) bool {
 
 // Scanner reads fetched records of all formats and codecs. It reuses its memory. The zero value is ready for use.
 type Scanner struct {
-	// If Streaming is set, Scan leaves Scanned.Records nil, so use Scanned.All. The memory needed then depends on the largest
-	// record, not on the largest batch. But Scan still needs memory for a whole zstd window, or a whole Snappy block without
-	// framing.
+	// Streaming makes Scan leave Scanned.Records nil. The caller must then read the records with Scanned.All. The memory needed
+	// depends on the largest record, not on the largest batch. But Scan still needs memory for a whole zstd window, and for a
+	// whole Snappy block if the data has no framing.
 	Streaming bool
 
 	codecs  codecs
@@ -135,8 +135,8 @@ const (
 	maxHeldRecords = 1 << 14
 )
 
-// holdOrCheck keeps the decoded records in memory if the batch is small. If it is large, holdOrCheck only validates the records
-// in advance, so that no visitor sees a part of an invalid batch.
+// holdOrCheck decodes the whole batch in advance, so that no visitor sees a part of an invalid batch. It keeps the records of a
+// small batch in memory. For a large batch, it only validates the records.
 func (s *Scanned) holdOrCheck(in *reader) {
 	limit := in.maxPlain
 	in.maxPlain = min(limit, maxHeldBytes)

@@ -43,7 +43,8 @@ func hasRecord(plain []byte) bool {
 	return n < 0 || n > 0 && size <= int64(len(plain)-n)
 }
 
-// streamWrapper decompresses the messages twice, because their offsets depend on the last one.
+// streamWrapper yields the messages inside a compressed wrapper message. Their absolute offsets depend on the offset of the last
+// message, so it decompresses them twice.
 func (r *reader) streamWrapper(yield func(Record) bool) error {
 	set := innerSet{wrapper: &r.message}
 	var invalid error
