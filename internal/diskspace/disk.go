@@ -22,7 +22,7 @@ type Volume interface {
 	// Measure returns the size of the file system, its free space, and the size of the file that holds the reserve. total is 0 if
 	// the size of the file system is unknown.
 	Measure() (total, free, held int64)
-	// Hold changes the size of the file.
+	// Hold changes the size of the file that holds the reserve.
 	Hold(bytes int64) error
 }
 
@@ -134,8 +134,8 @@ func (d *Disk) SetQuorum(l Level) {
 	}
 }
 
-// SetBacklog sets how many bytes the next compaction may have to write. If the reserve is too small for that compaction, the disk
-// reaches the level Full earlier, so commits stop while more space is left.
+// SetBacklog sets how many bytes the next compaction may have to write. If the reserve is too small for that compaction, the
+// threshold of the level Full rises. kcoord then starts to refuse commits at a higher amount of free space.
 func (d *Disk) SetBacklog(bytes int64) { d.backlog.Store(bytes) }
 
 // Run keeps the measurement and the reserve up to date until stop is closed.
@@ -175,9 +175,9 @@ func (d *Disk) update() {
 	if total == 0 {
 		free = 32 * reserve // the size is unknown, so only failed writes can show that the disk is full
 	}
-	// Choose the size of the reserve's file. A new file takes at most half of the available space, to leave room for other
-	// programs. On a disk with much free space, the file only needs to hold enough space for a start of kcoord. A file that has
-	// shrunk grows back to its earlier size.
+	// Choose the size of the file that holds the reserve. A new file takes at most half of the available space, to leave room for
+	// other programs. If the disk has much free space, the file reserves only the space that kcoord needs to start. A file that
+	// has shrunk grows back to its earlier size.
 	want := min(reserve, (free+held)/2)
 	if free > 16*reserve {
 		want = reserve / 4
@@ -186,7 +186,7 @@ func (d *Disk) update() {
 	if want = min(max(want, d.mostHeld), free+held); want >= held+step {
 		if err := d.volume.Hold(want); err == nil {
 			d.mostHeld = max(d.mostHeld, want)
-		} else if IsNoSpace(err) { // a quota does not show in the free space
+		} else if IsNoSpace(err) { // the measured free space ignores quotas, so the file may fail to grow although space seems free
 			free, held = 0, d.holdMost(want)
 		}
 	}
@@ -239,7 +239,8 @@ func (d *Disk) Write(size int, write func() error) error {
 	return err
 }
 
-// WriteIfRoom is like Write, for work that can be repeated later. It fails instead of using the last sixteenth of the reserve.
+// WriteIfRoom is like Write, but it fails rather than use the last sixteenth of the reserve. Use it for work that can be repeated
+// later.
 func (d *Disk) WriteIfRoom(size int, write func() error) error {
 	if d.Usage().available < d.unit {
 		return syscall.ENOSPC
@@ -283,8 +284,8 @@ func (d *Disk) Reclaim(reclaim func() error) error {
 	return reclaim()
 }
 
-// PaceDeletion delays a deletion by up to a second while space is scarce and Reclaim is running. This keeps deletions from
-// outpacing Reclaim, because a deletion takes space before it frees any. The Disk may be nil.
+// PaceDeletion delays a deletion by up to a second while space is scarce and Reclaim is running. A deletion first uses space, and
+// frees space only when Reclaim runs. So deletions must not outpace Reclaim. The Disk may be nil.
 func (d *Disk) PaceDeletion() {
 	for range 50 {
 		if d.Usage().Level < Scarce || !d.isReclaiming.Load() {
@@ -299,7 +300,7 @@ func (d *Disk) PaceDeletion() {
 func (d *Disk) Limit(size, usual int64) int64 {
 	u := d.Usage()
 	if d.Level() >= Full {
-		u.Free = 0 // the full disks may be those of other voters
+		u.Free = 0 // the level may come from other voters' full disks, so ignore this disk's free space
 	} else if u.Level < Short {
 		return usual
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Folder is the Volume of a data folder. It keeps no state, so an operator may delete the reserve's file.
+// Folder is the Volume of a data folder. A Folder keeps nothing in memory about the file that holds the reserve, so an operator
+// may safely delete that file.
 type Folder string
 
 func (f Folder) file() string { return filepath.Join(string(f), "reserve") }

@@ -12,7 +12,7 @@ const (
 	Full            // only the reserve is left, so commits are refused
 	Scarce          // a quarter of the reserve is gone, so joins are refused too, and open transactions can only end
 	Exhausted       // a follower stores no more entries
-	Blocked         // nothing can be written, so timers wait, and deletions are refused too
+	Blocked         // nothing can be written, so kcoord postpones its timers, and also refuses deletions
 
 	// Never is a level that no disk reaches. It is higher than all the others.
 	Never
@@ -48,7 +48,7 @@ func (d *Disk) levelOf(u Usage) Level {
 		return Blocked
 	case u.available < reserve/8:
 		return Exhausted
-	case u.available < min(max(d.mostHeld, reserve/4), reserve)/4*3: // if the file has never held the whole reserve, compare with its largest size
+	case u.available < min(max(d.mostHeld, reserve/4), reserve)/4*3: // if the reserve's file has never reached its full size, the threshold follows the largest size that it has had
 		return Scarce
 	case u.Free < margin+min(max(backlog-reserve/2, 0), reserve):
 		return Full

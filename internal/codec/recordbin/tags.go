@@ -6,10 +6,10 @@ import (
 	"iter"
 )
 
-// UnknownTags holds the tagged fields of a struct that the schema does not know. They are kept so that they can be
-// written back (KIP-915). The string contains each field's tag, size and content in the order in which they were read,
-// with varints in their shortest form. A string needs no more memory than the input did, and records that contain it
-// can be compared with ==.
+// UnknownTags holds the tagged fields whose tags are not in a struct's schema. They are kept so that they can be written back
+// (KIP-915). The string contains each field's tag, size and content, with varints in their shortest form. The fields are in the
+// order in which they were read. The type is a string for two reasons: it needs no more memory than the input did, and records
+// that contain it can be compared with ==.
 type UnknownTags string
 
 // All iterates over the tags and their contents.
@@ -112,10 +112,9 @@ func (r *Reader) UnknownTag(u []byte, tag, size uint32) []byte {
 	return appendTag(u, tag, r.take("", int(size)))
 }
 
-// UnknownBelow is called before a known tagged field is written. The parameter next is the tag of that field.
-// UnknownBelow writes the unknown fields with lower tags, because Kafka expects ascending tags. It stops at the first
-// field of u whose tag is not lower, and returns the rest of u. So unknown fields that were read in another order keep
-// that order.
+// UnknownBelow writes the leading fields of u whose tags are lower than next, and returns the rest of u. Call it before writing
+// the known tagged field that has the tag next, because Kafka expects ascending tags. It does not sort u, so unknown fields keep
+// the order in which they were read.
 func (w *Writer) UnknownBelow(u UnknownTags, next uint32) UnknownTags {
 	for u != "" {
 		tag, _, rest := u.next()

@@ -2,9 +2,9 @@ package recordbin
 
 import "unicode/utf8"
 
-// JavaString decodes UTF-8 like Java's String constructor, which Kafka uses for every string: malformed bytes become
-// U+FFFD. Java and Go differ in the number of U+FFFD for surrogates and for sequences that are cut off. The number
-// matters, because the result is the name of a group or topic.
+// JavaString decodes UTF-8 like Java's String constructor, which Kafka uses for every string: malformed bytes become U+FFFD. For
+// surrogates and truncated sequences, Java and Go produce different numbers of U+FFFD characters. kcoord must produce as many as
+// Java, because the result is the name of a group or topic.
 //
 // Valid UTF-8 is returned unchanged after one scan.
 func JavaString(b []byte) string {

@@ -25,9 +25,9 @@ func ValuePrefix(pkg, record string, b []byte, highest int16, frozen bool) (vers
 	return version, layout, err
 }
 
-// Layout returns the version whose layout a value has: the version itself if it is known, else the highest known
-// version (KIP-915). Negative versions, which Kafka never writes, count as unknown. A frozen record type has no later
-// versions, so an unknown version is an error that wraps [ErrUnknownVersion].
+// Layout returns the version with which to decode a value. That is the value's own version if it is known, and otherwise the
+// highest known version (KIP-915). Negative versions, which Kafka never writes, count as unknown. The argument frozen means that
+// the record type will never get later versions. An unknown version is then an error that wraps [ErrUnknownVersion].
 func Layout(pkg, record string, version, highest int16, frozen bool) (int16, error) {
 	if frozen && Nearest(version, highest) != version {
 		return highest, fmt.Errorf("%s: %s: %w %d, only 0 to %d exist", pkg, record, ErrUnknownVersion, version, highest)

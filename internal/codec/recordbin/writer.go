@@ -111,7 +111,8 @@ func (w *Writer) ArrayLen(field string, n int) {
 	}
 }
 
-// NullArrayLen writes the number of elements, or null. No elements may follow null.
+// NullArrayLen writes the length of a nullable array: either n, or the encoding of a null array. After a null array, the caller
+// must write no elements.
 func (w *Writer) NullArrayLen(field string, n int, null bool) {
 	switch {
 	case !null:

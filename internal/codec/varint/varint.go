@@ -10,7 +10,7 @@ func AppendSized[S string | []byte](b []byte, s S) []byte {
 
 // Reader consumes a record. Once it has found damage, it returns only zero values, so one check at the end is enough.
 type Reader struct {
-	Rest      []byte // the unread bytes; empty after damage
+	Rest      []byte // the unread bytes; empty if IsDamaged is set
 	IsDamaged bool
 }
 

@@ -11,13 +11,13 @@ import (
 // Accident describes the recent changes of a group's offsets, as its history shows them. See diagnosis.Reset.
 type Accident struct {
 	Reset      diagnosis.Reset      // zero if there was no accident
-	Change     *restore.GroupChange // the change behind Reset; nil if an undo of many groups cannot reverse it
+	Change     *restore.GroupChange // the change that Reset describes; nil if the undo command for many groups cannot reverse this change
 	ToolCommit time.Time            // see diagnosis.Past
 	Cleared    time.Time            // when a deletion that an operator confirmed left the group without offsets, or zero
 	IsUnread   bool                 // the history may have an accident, but was not read yet
 }
 
-// addTo adds the accident to the facts of a group that exists.
+// addTo adds the accident to a group's facts. The group must still exist, so addTo clears Reset.IsGone.
 func (a *Accident) addTo(f *diagnosis.Facts) {
 	f.Past.Reset, f.Past.ToolCommit, f.IsPastUnread = a.Reset, a.ToolCommit, f.IsPastUnread || a.IsUnread
 	f.Past.Reset.IsGone = false

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// activity describes a group apart from its offsets: its owner, its members and the times of its latest changes. A Group keeps
-// these fields from its Scanned value. Times are in milliseconds since 1970, and 0 if unknown.
+// activity describes a group apart from its offsets: its owner, its members and the times of its latest changes. activityOf
+// builds it from a Scanned, and Group embeds it. Times are in milliseconds since 1970, and 0 if unknown.
 type activity struct {
 	IsAtBroker bool
 	isShare    bool
@@ -14,7 +14,7 @@ type activity struct {
 	Rule       Rule
 	state      int64 // an index of states
 
-	// These fields copy the times with the same names in Scanned.
+	// These times are copies of the Scanned fields that have the same names.
 	committed, rebalanced, rebalancingSince, retainedSince int64
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/internal/extras/lag/timeline"
 )
 
-// These times are in milliseconds.
+// arrivalStep and keepArrivals are durations in milliseconds.
 const (
 	// arrivalStep is the precision to which recent arrivals are kept.
 	arrivalStep = 5_000
@@ -106,7 +106,7 @@ type wait struct {
 	record    int64 // the record's offset, or that of a marker before it
 	seen      int64 // the time since a computation first found the record; it has waited at least this long
 	likely    int64 // the best estimate: the age by the record's timestamp if that fits the arrival time, and otherwise seen
-	isBounded bool  // the record arrived after the first computation, so its wait also has an upper bound
+	isBounded bool  // the record arrived while kcoord was tracking the partition, so its wait also has an upper bound
 }
 
 // waitOf estimates how long the first unread record has waited. The argument age comes from the record's timestamp, and may be

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// maxFreshWork is the highest total of groups, offsets and partitions at which a result counts as small. Small results are
-	// not reused, because computing one takes only a few milliseconds.
+	// maxFreshWork is the size limit of a small Snapshot. The size is the total number of its groups, offsets and partitions. A
+	// small Snapshot is not reused, because computing a new one takes only a few milliseconds.
 	maxFreshWork = 25_000
 	// reuseFactor sets how long a large result is reused: reuseFactor times as long as its computation took.
 	reuseFactor = 9
 	// patience is how long Quick waits for a computation if it has an older result.
 	patience = 600 * time.Millisecond
-	// keepFor is how long Quick may still return a result after the period for its reuse has ended. It exceeds the usual
-	// intervals of scrapes.
+	// keepFor is how long the Cache keeps a result after the result's reuse period (see reuseFactor) has ended. During that time,
+	// Quick may still return the result. keepFor is longer than the usual interval between two scrapes.
 	keepFor = 90 * time.Second
 )
 
@@ -72,9 +72,10 @@ func (c *Cache) Fresh(ctx context.Context, source Source) *Snapshot {
 	return c.await(ctx, source, c.next())
 }
 
-// Recent returns the latest result if it may still be reused. Otherwise it waits for the next computation. If ctx ends first, the
-// computation continues for later readers. Recent then returns the latest result, or nil if that result was cheap to compute (see
-// Snapshot.isCheap).
+// Recent returns the latest result if that result may still be reused. Otherwise it waits for the next computation.
+//
+// If ctx ends during the wait, the computation continues for later callers, and Recent falls back to the latest result. But if
+// that result was small and had no failures, Recent returns nil: Snapshot.isCheap explains why.
 func (c *Cache) Recent(ctx context.Context, source Source) *Snapshot {
 	next, old := c.next(), c.latestOf(source)
 	if old != nil && !old.result.isSmall() && time.Now().Before(old.reuseUntil) {
@@ -117,8 +118,8 @@ func (c *Cache) ForScrape(ctx context.Context, source Source) *Snapshot {
 	return cmp.Or(c.Recent(ended, source), old.result) // Recent starts the next computation if it is due
 }
 
-// Best is like Recent, but returns any older result if ctx ends first. It does not wait at all if the older result was large, and
-// its computation took longer than the time that ctx has left.
+// Best is like Recent, but if ctx ends first, it returns the latest result even where Recent would return nil. Best does not wait
+// at all if the latest result is large, and took longer to compute than the time that ctx has left.
 func (c *Cache) Best(ctx context.Context, source Source) *Snapshot {
 	deadline, hasDeadline := ctx.Deadline()
 	if old := c.latestOf(source); hasDeadline && old != nil && !old.result.isSmall() && old.took > time.Until(deadline) {
@@ -158,9 +159,10 @@ func (c *Cache) runningFor() time.Duration {
 // isSmall reports whether the computation took so little work that it can be repeated for each reader.
 func (s *Snapshot) isSmall() bool { return s.work <= maxFreshWork }
 
-// isCheap reports whether the result is small and has no failures. After such a result, the next computation should be fast. If
-// it is slow instead, many groups have been added or a broker has failed. The old result would hide that, so Recent does not fall
-// back to a cheap result.
+// isCheap reports whether the snapshot is small and has no failures.
+//
+// Recent does not fall back to a cheap snapshot when the next computation takes too long. That computation should have been fast,
+// so the delay means that many groups have been added or a broker has failed. The old snapshot would hide that change.
 func (s *Snapshot) isCheap() bool { return s.isSmall() && !s.hasFailures() }
 
 // latestOf returns the latest run if that run has read the given source, and otherwise nil.

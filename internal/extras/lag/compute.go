@@ -17,12 +17,13 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Source provides the offsets of one coordinator. A cached result is reused only for an equal Source, so a new leader never sees
-// the lag that was computed in an earlier term.
+// Source provides the offsets of one coordinator. The Cache reuses a result only if the caller passes a Source equal to the one
+// that produced it. So a newly elected leader never sees the lag that was computed in an earlier term.
 type Source interface {
 	Shards() int
-	// Scan visits each readable group of a shard. It may visit a group twice while the group moves between kcoord and the broker,
-	// and then the second visit counts. Several shards may be scanned at once. After an error, the visited groups still count.
+	// Scan visits each readable group of a shard. It may visit a group twice while the group moves between kcoord and the broker.
+	// The second visit then replaces the first. Several shards may be scanned at once. If Scan returns an error, the groups that
+	// it has already visited are still valid.
 	Scan(shard int, visit func(Scanned)) error
 	// Ranges returns the offset range of each partition, for those topics that exist. The returned ranges are valid even if there
 	// is also an error. Several calls may run at once.
@@ -32,8 +33,9 @@ type Source interface {
 	// Reread reads the given groups again, and visits them one at a time. Each visited state is at least as new as the call. The
 	// error says why some groups were not visited. The argument began is the start of the computation.
 	//
-	// The offsets from Scan are older than the partitions' ranges, and the watcher's copy of the broker's offsets is older still.
-	// So a computation asks the coordinator again before it reports lost records or another severe finding.
+	// The offsets from Scan may be stale, because Scan runs before Ranges. For a group that the broker coordinates, they are
+	// older still, because they come from kcoord's copy of the broker's offsets. So a computation calls Reread before it reports
+	// lost records or another severe finding.
 	Reread(began time.Time, groups []Suspect, visit func(Scanned)) error
 }
 
@@ -45,11 +47,11 @@ type Scanned struct {
 	State      string          // set only for a group that kcoord owns and that has members
 	Offsets    []entity.Offset // adjacent for each topic; a negative offset counts as none; the visit function may sort the slice
 	Readers    []entity.Member // the subscription and assignment of each member
-	// Unjudged says why the offsets are unknown, or is empty.
+	// Unjudged is the reason why the group's offsets are unknown. It is empty if they are known.
 	Unjudged string
 
-	// The offsets of a share group are its start offsets. For each of them, ShareLags holds the lag that the broker has reported:
-	// see OfShare. A negative offset means that the broker has returned an error for the partition.
+	// For a share group, Offsets holds the group's start offsets. A negative offset there means that the broker has returned an
+	// error for the partition. ShareLags holds the lag that the broker has reported for each partition: see OfShare.
 	IsShare   bool
 	ShareLags map[timeline.Partition]int64
 
@@ -99,9 +101,9 @@ type computation struct {
 	hasDeletions bool // some log starts above 0
 }
 
-// audience is a class of groups. From the least to the most important, the classes are ignored groups, the broker's groups, and
-// kcoord's own. A topic has the audience of the most important group that reads it. findRanges sends a separate request for the
-// topics of each audience.
+// audience ranks groups by importance. Ignored groups rank lowest, then come the groups that the broker coordinates, and kcoord's
+// own groups rank highest. Each topic gets the audience of the most important group that reads it. findRanges sends a separate
+// request for the topics of each audience.
 type audience int
 
 const (
@@ -317,7 +319,7 @@ func (c *computation) scan(source Source, i int, spare shard) shard {
 		entries = c.entriesOf(&g, a.audience(), entries)
 		c.appendEntries(&data, a, entries)
 	})
-	if errors.Is(err, panics.ErrRecovered) { // the last group may be incomplete
+	if errors.Is(err, panics.ErrRecovered) { // the panic may have left the last group's data incomplete, so discard all groups of the shard
 		groups, data = nil, nil
 	}
 	slices.SortFunc(groups, func(a, b position) int {

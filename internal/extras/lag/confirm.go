@@ -51,9 +51,10 @@ type inquiry struct {
 	unconfirmed, confirmed []Suspect // the groups to read again, split by whether the previous computation has confirmed their claim
 }
 
-// add registers a suspected problem of a group (a claim), which run will check. If an earlier computation has confirmed the same
-// claim, it stays confirmed even if the new read fails. If that group also has no members, it is not read again, so dead groups
-// cost no requests.
+// add registers a suspected problem of a group (a claim). The method run checks the claim by reading the group again.
+//
+// A claim that the previous computation has confirmed stays confirmed if the new read fails. A group without members is not read
+// again for such a claim, so dead groups cost no requests.
 func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 	c, s := check{claim: claim{a.Members > 0, value}}, Suspect{id, shard, a.IsAtBroker, a.isShare}
 	if !q.previous.confirms(id, c.claim) {
@@ -67,8 +68,8 @@ func (q *inquiry) add(id string, shard int, a *activity, value int64) {
 	}
 }
 
-// run reads the suspected groups again. The argument holds is a function that reports whether the second read of a group confirms
-// the suspected problem.
+// run reads the suspected groups again. For each group that it has read, it calls holds(), which reports whether the new state
+// confirms the suspected problem.
 func (q *inquiry) run(source Source, began time.Time, holds func(shard int, again *Scanned) bool) checks {
 	suspects := append(q.unconfirmed, q.confirmed...) // unconfirmed claims come first, because the time may not suffice for all
 	if len(suspects) == 0 {
@@ -124,8 +125,8 @@ func (c *computation) deletedAfter(e entry) int64 {
 	return 0
 }
 
-// updateDeleted replaces those committed offsets of a group that are below the log start offset. The new values come from the
-// argument again, which is a second read of the group.
+// updateDeleted refreshes a group's committed offsets that are below the log start offset. It takes the new values from
+// again.Offsets, the result of a second read of the group.
 func (c *computation) updateDeleted(s *shard, again *Scanned) (hasChanged bool) {
 	at, _ := s.search(again.ID)
 	a, entries := c.readEntries(s.data[s.groups[at].at:], nil)

@@ -19,13 +19,13 @@ type entry struct {
 	shareLag  int64 // the lag that the broker reports; only in a share group
 }
 
-// role says how the records after an entry's offset count: as lag, as unassigned, as both, or as unknown. It mostly depends on
-// the group's members.
+// role says how to report the records after a group's offset in one partition: as lag, as records that are assigned to no member,
+// as both, or as unknown. The role mostly depends on the group's members.
 type role int64
 
 const (
-	// roleRead means that the records after the offset count as lag. It applies if a member has the partition, if the group has
-	// no members, or if the assignment is unknown.
+	// roleRead means that the records after the committed offset are reported as lag. It applies if the partition is assigned to
+	// a member, if the group has no members, or if the assignment is unknown.
 	roleRead role = iota
 	// roleUnassigned means that the records after the offset count both as lag and as unassigned. The members subscribe to the
 	// topic, but none has the partition.
@@ -40,7 +40,8 @@ const (
 	roleFailed
 )
 
-// entriesOf returns the partitions that a group has an offset in, is assigned, or subscribes to. It reuses the memory of spare.
+// entriesOf returns a group's entries. They cover the partitions in which the group has an offset, the partitions assigned to its
+// members, and the topics that the members subscribe to. entriesOf reuses the memory of spare.
 func (c *computation) entriesOf(g *Scanned, of audience, spare []entry) []entry {
 	if g.Unjudged != "" {
 		c.setUnjudged(g.ID, of, g.Unjudged)
@@ -82,7 +83,8 @@ func withoutIgnored(entries []entry) []entry {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.topic == ignoredTopic })
 }
 
-// lacksAssignment tells the user why kcoord cannot check a group for problems when Subscription.LacksAssignment is true.
+// lacksAssignment is the message for a group for which Subscription.LacksAssignment is true. It tells the user why kcoord cannot
+// check the group for problems.
 const lacksAssignment = "kcoord does not know which partitions its members have. " +
 	"They use an unknown protocol, or kcoord's account lacks the right Describe on the group or on its topics"
 

@@ -59,16 +59,17 @@ func PositionOf(p *diagnosis.Partition) Position {
 // Past is the result of a read of a group's history.
 type Past struct {
 	diagnosis.Past
-	ReadAt time.Time // zero: the history has many recent rebalances, but was not read
+	ReadAt time.Time // when the history was read; zero: not read yet, although the group has had many recent rebalances
 	// Emptied is when the last member left, or zero. Source.Scan cannot report this time for a group that is not in memory.
 	Emptied time.Time
-	// Position and Rebalanced describe the group at the time when its history was read. The field Progress of the embedded
-	// diagnosis.Past stays valid until the group's position or its members change.
+	// Position and Rebalanced describe the group at the time when its history was read. The embedded diagnosis.Past.Progress is
+	// valid only while the group still has this position, and has not rebalanced again.
 	Position   Position
 	Rebalanced time.Time
 }
 
-// Rebalancing is a running rebalance of a group at the broker. The broker's log shows a rebalance only when it ends.
+// Rebalancing describes a rebalance in progress, for a group that the broker coordinates. It supplements the broker's log, which
+// shows a rebalance only after the rebalance has ended.
 type Rebalancing struct {
 	Since    time.Time // when kcoord first saw it
 	Previous time.Time // when the group's previous rebalance ended
@@ -107,8 +108,8 @@ func (s *Snapshot) Facts(g *Group) diagnosis.Facts {
 		offsets, f.RebalancingSince = e.BrokerRetention, e.Rebalancing[g.ID].Since
 	}
 	if past := e.Pasts[g.ID]; past != nil {
-		// The group's history may show that the committed offset is stuck in another partition than f.Slowest. If that partition
-		// also lags (see Group.Late), it becomes the slowest.
+		// The group's history may show a stuck offset in a partition other than f.Slowest. If that other partition is also late
+		// (see Group.Late), it replaces f.Slowest.
 		if past.Position != PositionOf(&f.Slowest) && g.slowest.quietFor(g.now) == 0 && !past.StillSince.IsZero() {
 			for p := range g.Late() {
 				if PositionOf(&p) == past.Position {
@@ -146,7 +147,8 @@ func (s *Snapshot) State(g *Group) string {
 	return states[g.state]
 }
 
-// KnowsMembers reports whether g.Members is current and exact. A missing right can hide the members of a group at the broker.
+// KnowsMembers reports whether g.Members is current and exact. If the broker coordinates the group, kcoord's view of it may be
+// out of date, or kcoord may lack the permission to see its members.
 func (s *Snapshot) KnowsMembers(g *Group) bool {
 	if !g.IsAtBroker {
 		return true

@@ -25,7 +25,7 @@ func (c *computation) diagnose(s *shard) {
 	}
 }
 
-// Findings returns the group and the kind of each finding, also for the groups that are Gone.
+// Findings yields the group id and the kind of each finding. It includes the findings of groups that do not exist: see Gone.
 func (s *Snapshot) Findings() iter.Seq2[string, diagnosis.Kind] {
 	return func(yield func(string, diagnosis.Kind) bool) {
 		for _, in := range s.shards {

@@ -16,7 +16,7 @@ const (
 	minTrend = 10_000
 )
 
-// Group is the lag of a group. Its Total includes the partitions whose lag is known.
+// Group is the lag of a group. The embedded Total adds up only the partitions whose lag is known.
 type Group struct {
 	ID string
 	Total
@@ -27,7 +27,7 @@ type Group struct {
 	WithoutEnd  int // partitions whose start and end offsets no broker has reported
 	WithoutAge  int // partitions with unread records whose age is unknown
 
-	unreadable  int64 // the number of late partitions that kcoord may not read, and whose only unread offset may be a marker
+	unreadable  int64 // the number of late partitions in which kcoord lacks the right to read, and whose single unread offset may be a transaction marker
 	withoutWait int64 // the number of partitions in which neither timestamps nor arrivals tell whether a record is late
 	waited      int64 // the longest time that kcoord has seen a record wait, in milliseconds
 	arriving    int64 // the records that arrive per minute in the late partitions
@@ -40,11 +40,11 @@ type Group struct {
 	now          int64   // the time just after the computation read the end offsets
 	slowest      slowest // the partition that is most likely stuck
 	quiet        int64   // the number of late partitions whose offset does not move
-	stillSince   int64   // since this time, the offset in slowest has not moved, and the group has not gone from empty to having members
+	stillSince   int64   // the offset in slowest has not moved since this time; the time restarts when an empty group gets members
 	triedSince   int64   // for diagnosis.Partition.TriedSince; 0: none
 	waitingSince int64   // the earliest time at which an unread record can have arrived, whatever its timestamp says; 0: unknown
 	lostSince    int64   // when a computation first found lost records, or sinceUnknown; 0: there are none
-	watchProblem error   // why the broker's groups in this group's shard may be out of date
+	watchProblem error   // copied from the shard: why its broker-coordinated groups may be out of date
 	old, older   sample  // two earlier lags; the trend begins at older
 
 	// late lists the late partitions, each encoded by slowest.appendTo. It is empty unless the group may have consumers.
@@ -57,8 +57,8 @@ type Group struct {
 // unknown returns the number of partitions whose lag is not fully known.
 func (g *Group) unknown() int { return g.Uncommitted + g.BeyondEnd + g.WithoutEnd + g.WithoutAge }
 
-// slowest describes a partition in which a group may be stuck. A Group keeps such a value for the partition that is most likely
-// stuck, and for each partition whose records have waited for diagnosis.Late.
+// slowest describes a partition in which a group may be stuck. A Group has one value of this type for the partition that is most
+// likely stuck. It may also have one for each partition in which a record has waited at least as long as diagnosis.Late.
 type slowest struct {
 	topic     int64 // an index of Snapshot.topics
 	partition int64
@@ -193,12 +193,12 @@ func (g *Group) follow(previous *Group) {
 // sinceUnknown is the value of lostSince if the group may have lost its records before the first computation.
 const sinceUnknown = -1
 
-// followLoss sets lostSince, the time at which a computation first found that unread records of the group were deleted.
+// followLoss sets lostSince, the time at which a lag computation first found that unread records of the group were deleted.
 //
-// The time counts as known only if an earlier computation has seen the group without lost records. Without this rule, an old loss
-// would look new after each period in which nobody asks for the lag.
+// It stores that time only if an earlier computation has seen the group without lost records, and otherwise stores sinceUnknown.
+// Computations run only while somebody asks for the lag. So without this rule, an old loss would look new after each pause.
 //
-// The argument mayBeHidden means that the group may have lost records that Total.lost does not count now.
+// The argument mayBeHidden means that the group may have lost records that are missing from Total.lost.
 func (g *Group) followLoss(previous *Group, mayBeHidden bool) {
 	switch {
 	case g.lost == 0 && g.WithoutEnd == 0 && !mayBeHidden:

@@ -1,6 +1,7 @@
 package lag
 
-// Measured returns the lag of one partition from numbers that the caller has found. The age is in milliseconds.
+// Measured returns the Total of one partition whose lag in records the caller already knows. The age is in milliseconds, and is
+// used only if hasAge is true.
 func Measured(records, age int64, hasAge bool) Total {
 	switch {
 	case records <= 0:

@@ -15,7 +15,8 @@ type outage struct {
 }
 
 // follow returns the outage, updated with the latest snapshot of the lag. A failure to read end offsets begins or extends an
-// outage. A failure to read the broker's groups only extends one, because such failures also occur after each start of kcoord.
+// outage. A failure to read the groups that the broker coordinates extends an outage, but does not begin one, because that
+// failure also occurs after each start of kcoord.
 func (o outage) follow(s *Snapshot, now time.Time) outage {
 	lacksEnds := s.EndsUnknown != nil || s.BrokerEndsUnknown != nil
 	hasBrokerProblem := lacksEnds || s.BrokerUnknown != nil
@@ -36,8 +37,10 @@ func (o outage) explains(r diagnosis.Rebalance) bool {
 }
 
 // excuse removes the effects of a broker outage from the facts about a group. It drops the rebalances that the outage may have
-// caused. It counts the waiting time of the group's records from the end of the outage, unless the group was already stuck
-// before. It does nothing after a long outage, because a long outage usually affects only some partitions.
+// caused. It also measures the wait of the group's records from the end of the outage, unless the group was already stuck before
+// the outage.
+//
+// A long outage usually affects only some partitions, so excuse does nothing after such an outage.
 func (o outage) excuse(f *diagnosis.Facts, now time.Time) {
 	if o.first.IsZero() || o.isRunning || o.last.Sub(o.first) > diagnosis.MaxPause {
 		return

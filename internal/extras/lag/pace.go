@@ -21,7 +21,8 @@ func (p pace) follow(now, records int64) pace {
 	return p
 }
 
-// appendTo encodes the pace for pace.read. It stores the times relative to base, and the lags relative to records.
+// appendTo encodes p as varints, which pace.read decodes. It stores the times relative to the argument base, and the lags
+// relative to the argument records.
 func (p pace) appendTo(v *varints, base, records int64) {
 	v.add(base-p.old.at, p.old.records-records, p.old.at-p.older.at, p.older.records-records)
 }

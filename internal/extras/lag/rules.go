@@ -39,8 +39,9 @@ func (r Rules) Of(group string) Rule {
 
 // find returns the first of the operator's rules that applies to a group.
 //
-// The groups of console tools are ignored by default. A rule that only sets LateAfter applies to such a group only if its pattern
-// names the tool. Without this exception, a rule for all groups would make kcoord report problems for the tools' groups too.
+// The groups of Kafka's console tools are ignored by default, and a rule that only sets LateAfter would override that default. So
+// such a rule applies to a tool's group only if the rule's pattern names the tool. Otherwise a rule for all groups would make
+// kcoord report problems for the tools' groups too.
 func (r Rules) find(group string) (_ Rule, isListed bool) {
 	tool := toolOf(group)
 	for _, g := range r.Groups {

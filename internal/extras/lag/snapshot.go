@@ -16,11 +16,11 @@ type Snapshot struct {
 	EndsUnknown   error     // why the ends of some partitions are unknown, in the topics of kcoord's groups
 	GroupsUnknown error     // why the offsets of some groups are unknown
 	UnreadShards  int       // the number of shards in which some groups could not be read
-	BrokerUnknown error     // why some groups of the broker are missing or out of date
+	BrokerUnknown error     // why some groups that the broker coordinates are missing or out of date
 	HasPartitions bool      // Cache.KeepPartitions was set
 	HasAges       bool      // Cache.SkipAges was not set
 	HasLost       bool      // some group has lost records, or may have
-	HasUnassigned bool      // some group has unread records in a partition that none of its members has
+	HasUnassigned bool      // some group has unread records in a partition that is assigned to none of its members
 	HasUnknown    bool      // the lag of some partition is not fully known
 	HasRules      bool      // some group is ignored, or has its own Rule.LateAfter
 	Denied        int       // the number of partitions with lag that kcoord's account may not read
@@ -51,7 +51,7 @@ type shard struct {
 	now    int64      // the times in data are relative to this one
 
 	findings     []finding
-	watchProblem error // why the broker's groups may be out of date: a BrokerError, or nil
+	watchProblem error // why the groups that the broker coordinates may be out of date: a BrokerError, or nil
 }
 
 // position says where a group's encoded data begins in its shard.
@@ -90,8 +90,8 @@ func (s *Snapshot) Groups() iter.Seq[Group] {
 	}
 }
 
-// Outlines is like Groups, but several times faster. It decodes only each Group's exported fields, state and topics, so do not
-// pass such a Group to Facts. Each iteration overwrites the previous Group.
+// Outlines is like Groups, but several times faster. It decodes only part of each Group: the exported fields, the state and the
+// topics. Do not pass these partial Groups to Facts. Each iteration overwrites the previous Group.
 func (s *Snapshot) Outlines() iter.Seq[*Group] {
 	return func(yield func(*Group) bool) {
 		var g Group
@@ -106,7 +106,8 @@ func (s *Snapshot) Outlines() iter.Seq[*Group] {
 	}
 }
 
-// Find returns a group of a shard. The result is false if the group is unreadable, or newer than the snapshot.
+// Find returns a group of a shard. The bool is false if the snapshot lacks the group, for example because the group was
+// unreadable, or was created after the snapshot.
 func (s *Snapshot) Find(shard int, id string) (Group, bool) {
 	in := &s.shards[shard]
 	i, found := in.search(id)

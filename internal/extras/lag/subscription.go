@@ -11,8 +11,8 @@ func hasUnknownAssignment(m entity.Member) bool {
 	return m.HasUnnamedTopics || isOpaque
 }
 
-// Subscription decides which offsets of a group count for its lag. If in doubt, a topic counts. It is not safe for
-// concurrent use.
+// Subscription decides which offsets of a group count for its lag. A topic counts unless it is certain that the members no longer
+// subscribe to it. A Subscription is not safe for concurrent use.
 type Subscription struct {
 	members       []entity.Member
 	mayReadAny    bool            // some subscribed topics are unknown, so HasLeft is false for all topics
@@ -73,8 +73,8 @@ func (s *Subscription) isAssigned(p entity.TopicPartition) bool {
 	return is
 }
 
-// LacksAssignment reports whether a member may read partitions that kcoord does not know of. Members that do not use a consumer
-// protocol count only if the group has offsets.
+// LacksAssignment reports whether some member may be reading partitions, but kcoord does not know which ones. If the group has no
+// offsets, it ignores members that do not use a consumer protocol.
 func (s *Subscription) LacksAssignment(hasOffsets bool) bool {
 	return slices.ContainsFunc(s.members, func(m entity.Member) bool {
 		mayRead := hasOffsets || !m.IsForeign

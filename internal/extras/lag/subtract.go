@@ -15,7 +15,7 @@ type subtraction struct {
 	*computation
 	group        Group        // the group that is being computed
 	wasLate      []lateOffset // the late partitions in the previous computation, sorted
-	foundLate    int          // findLate has returned the items of wasLate before this index
+	foundLate    int          // an index into wasLate; findLate has already returned all items before it
 	isLossUnsure bool         // the group's offsets could not be read again, so no records count as lost
 	hasLeftLoss  bool         // the group has lost records in a topic that it no longer subscribes to
 	partitions   varints      // Topic.data of the current topic
@@ -71,7 +71,7 @@ func (c *computation) subtract(s *shard, old shard, oldTopics []string) {
 	c.HasUnassigned, c.HasRules = c.HasUnassigned || work.hasUnassigned, c.HasRules || hasRules
 }
 
-// lateOffset is the offset of a partition in which a group was late when the lag was last computed.
+// lateOffset holds a group's committed offset in a partition that was late in the previous lag computation.
 type lateOffset struct {
 	entity.Offset
 	pace pace
@@ -79,8 +79,8 @@ type lateOffset struct {
 
 func compareLate(a, b lateOffset) int { return compareOffsets(a.Offset, b.Offset) }
 
-// recall fills wasLate with the partitions that were late in the previous computation. A consumer may commit the same offset
-// again and again, so the time of its first commit is available only from an earlier computation.
+// recall fills wasLate with the partitions that were late in the previous computation. This preserves the time at which each
+// offset was first committed. A new scan shows only the latest commit, and a consumer may commit the same offset again and again.
 func (s *subtraction) recall(previous *Group) {
 	s.wasLate, s.foundLate = s.wasLate[:0], 0
 	for p := range previous.latePartitions {
@@ -110,8 +110,9 @@ func (s *subtraction) findLate(topic string, partition int32) *lateOffset {
 func (s *subtraction) addTopic(entries []entry) {
 	g, topic := &s.group, entries[0].topic
 	unknownBefore := g.unknown()
-	// First count every partition that contains records as uncommitted. The loop then subtracts the partitions in which the group
-	// has an offset. Unassigned partitions count too, because their consumer may have got stuck and left the group.
+	// t.uncommitted counts the partitions that contain records but have no committed offset. It starts at the number of
+	// partitions with records, and the loop below subtracts those in which the group has an offset. It includes partitions that
+	// are assigned to no member, because their consumer may have got stuck and left the group.
 	t := Topic{uncommitted: int64(s.filled[topic])}
 	s.partitions = s.partitions[:0]
 	for i := range entries {
@@ -158,7 +159,8 @@ func (s *subtraction) addTopic(entries []entry) {
 	}
 }
 
-// restOf returns the records in those partitions of a topic that have no entry of their own.
+// restOf returns the number of records in the rest of a topic: the partitions for which entries has no item. All entries belong
+// to that topic.
 func (s *subtraction) restOf(entries []entry) int64 {
 	topic := entries[0].topic
 	if len(entries) == 1 && len(s.logs[topic]) == 0 && s.lacksEnds(topic) {
@@ -238,10 +240,10 @@ func (s *subtraction) noteWait(e *entry, l *log, one *Total, w wait) (recordAge 
 	if isLate {
 		g.arriving += l.arrivals.perMinute(s.now)
 	}
-	if !s.HasAges { // without ages, kcoord fetches no records, so aborted records would make the group look stuck
+	if !s.HasAges { // kcoord then fetches no records, so it cannot recognize aborted ones, and they would make the group look stuck
 		return 0
 	}
-	if !isLate && w.likely < g.slowest.age { // the group keeps only its late partitions and the slowest one
+	if !isLate && w.likely < g.slowest.age { // skip this partition: a Group stores details only for its late partitions and its slowest one
 		return max(w.likely, 1)
 	}
 	if isLate && !l.hasLateGroup.Load() && g.MayHaveConsumers() && !g.Rule.IsIgnored {

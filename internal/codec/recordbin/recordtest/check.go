@@ -63,8 +63,9 @@ func (c Codec) Check(t *testing.T, l *Line) {
 	if hex.EncodeToString(got.Rewritten) == rewrite {
 		return
 	}
-	// Kafka refuses values whose version is later than its own, so the fixtures do not say how to encode them again. kcoord does
-	// read such a value. If kcoord's encoding differs from the original, it must be shorter and have the same content.
+	// The encoding differs from the expected bytes. That is allowed only for a value with a later version than Kafka knows. Kafka
+	// refuses such a value, so the fixtures do not say how to encode it again. kcoord does read it. The new encoding must then be
+	// shorter than the original, and have the same content.
 	again, err := read(got.Rewritten)
 	if len(l.JSONAsHighest) == 0 || err != nil || !SameJSON(again.JSON, wantJSON) || len(got.Rewritten) >= len(record) {
 		t.Errorf("%s v%d, %s: is encoded again as\n%x, want\n%s", l.Type, l.Version, l.Note, got.Rewritten, rewrite)

@@ -68,7 +68,7 @@ func All(t testing.TB) []Line {
 	return load(t, Fixtures(t), "records/*.jsonl")
 }
 
-// Load reads the sample of the records in dir, which is small enough to seed a fuzzer.
+// Load reads the fixture records in dir. They are meant to seed a fuzzer, so dir should hold only a small subset of all fixtures.
 func Load(t testing.TB, dir string) []Line {
 	t.Helper()
 	return load(t, os.DirFS(dir), "*.jsonl")
@@ -134,7 +134,7 @@ func (l *Line) Want() (outcome string, wantJSON json.RawMessage, rewrite string)
 	if l.Kafka.TransactionLogRead.Outcome == Ignored && strings.HasPrefix(l.Type, "UnknownTransactionLog") {
 		return Ignored, nil, "" // Kafka's decoder fails for this record, but Kafka ignores the record when it loads the log
 	}
-	if len(l.JSONAsHighest) > 0 { // kcoord reads a later version like the highest known one (KIP-915)
+	if len(l.JSONAsHighest) > 0 { // kcoord decodes an unknown, later version with the layout of the highest known version (KIP-915)
 		outcome, wantJSON = Decoded, l.JSONAsHighest
 	}
 	if l.Note == "OffsetCommitKey v1 with OffsetCommitValue v5" { // also a later version, but the fixtures have no JSON for it

@@ -22,21 +22,22 @@ type Reset struct {
 	By string // empty: unknown
 	// Cause explains a change that no client has asked for. It is empty for all other changes.
 	Cause string
-	// The next fields give the size of the change. If CanUndo is set, they cover only the partitions that the undo changes.
+	// Back, Forward, Deleted, Rewritten and Lost give the size of the change. If CanUndo is set, they cover only the partitions
+	// that `kcoord offsets undo` would change.
 	Back, Forward int64 // how many records the offsets went back, and how many they skipped
 	Deleted       int   // the number of partitions whose offset was deleted
 	Rewritten     int   // the number of partitions in which only the offset's metadata changed
-	// Lost is the number of deleted records that a consumer has skipped. If it is set, Forward counts only the records after the
-	// deleted ones.
+	// Lost is the number of records that a consumer has skipped because they were deleted. If Lost is set, Forward counts only
+	// the skipped records that follow the deleted ones.
 	Lost int64
 	// IsGroupDeletion means that the whole group was deleted, and IsGone that it does not exist now.
 	IsGroupDeletion, IsGone bool
 	// IsRewind means that a consumer itself has moved the offsets backward.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	// PastRefused is set only if a commit may have skipped records whose transactional commit kcoord had refused. Such an
-	// accident is counted and logged, but creates no finding of its own. Facts.Refusals creates the finding instead, so that
-	// `kcoord groups cure` ends it.
+	// PastRefused is set only if kcoord had refused the transactional commit for some records, and a later commit may have
+	// skipped these records. kcoord counts and logs such an accident, but the Reset creates no finding. The finding comes from
+	// Facts.Refusals, so that `kcoord groups cure` ends it.
 	PastRefused *PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
@@ -44,7 +45,8 @@ type Reset struct {
 	Earlier int    // the number of other such changes within ResetWindow
 }
 
-// PastRefused describes a commit that may have skipped records, because kcoord had refused the earlier commits for these records.
+// PastRefused describes a commit that may have skipped records. kcoord had refused the earlier commits that covered these
+// records.
 type PastRefused struct {
 	IsTransactional bool
 	WithoutOffset   int // the number of partitions that had no offset before the commit

@@ -16,8 +16,8 @@ const (
 	maxAbsence    = 24 * time.Hour
 	longRebalance = 30 * time.Second
 
-	// Rebalances count as repeated if, within RebalanceWindow, one client has caused MinRebalances, or all clients together have
-	// caused manyRebalances. A restart of one client causes up to four.
+	// A group rebalances too often if one client causes at least MinRebalances rebalances within RebalanceWindow. The limit for
+	// all clients together is manyRebalances. For comparison, a restart of one client causes up to four rebalances.
 	RebalanceWindow = 10 * time.Minute
 	MinRebalances   = 6
 	manyRebalances  = 30
@@ -171,8 +171,8 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// arrival returns when an unread record began to wait. The argument age comes from the record's timestamp, but the result is
-// never earlier than WaitingSince.
+// arrival returns when an unread record of the given age began to wait. The age may come from a timestamp that is older than the
+// record's real arrival. So the result is never earlier than WaitingSince.
 func (f *Facts) arrival(age time.Duration, now time.Time) time.Time {
 	return later(now.Add(-age), f.WaitingSince)
 }
@@ -239,8 +239,9 @@ func (f *Facts) isStanding(now time.Time) bool {
 	return f.isLate(f.Slowest.Age, now) && !since.IsZero() && now.Sub(since) >= f.late()
 }
 
-// triedSince returns the time since which members have failed to move the offset of the slowest partition, or zero. Later joins
-// and leaves do not change it, so that a consumer in a crash loop does not postpone the finding with each restart.
+// triedSince returns a time since which the committed offset in the slowest partition has not moved, although the group had
+// members at that time. It returns zero if no such time is known. Later joins and leaves do not change the result. Otherwise a
+// consumer in a crash loop would postpone the finding Stuck with each restart.
 func (f *Facts) triedSince(now time.Time) (since time.Time) {
 	p, rebalances := &f.Slowest, f.Past.Rebalances
 	arrived := f.arrival(p.Age, now)
@@ -318,7 +319,7 @@ func latestRun(all []Rebalance) []Rebalance {
 // its last rebalance is at least half a RebalanceWindow ago.
 func (f *Facts) storm(now time.Time) (s storm) {
 	all := f.Past.Rebalances
-	if f.LateAfter > 0 { // the group has its own threshold, so the operator expects its members to come and go
+	if f.LateAfter > 0 { // an operator has given this group more time to read records, and so expects its members to come and go
 		all = latestRun(all)
 	}
 	if len(all) == 0 || now.Sub(all[len(all)-1].At) >= RebalanceWindow/2 {
@@ -355,9 +356,9 @@ const (
 	isBeyondEnd                // an offset is higher than the end of its partition
 	lacksCommits               // a partition has records, but no offset
 	lacksAges                  // records wait, but their age is unknown
-	lacksRead                  // the only unread offset may be a marker, and kcoord lacks the right to read it
+	lacksRead                  // a partition's single unread offset may be a transaction marker, and kcoord lacks the permission to check
 	lacksPast                  // the history was not read yet
-	lacksProgress              // the members have just changed, and have not yet advanced the offset of a late partition
+	lacksProgress              // a late partition's offset has not moved, but the members have changed too recently to call the group stuck
 	lacksTimes                 // it is unknown when a late group last had consumers
 	lacksTrend                 // it is unknown whether a late group catches up
 	lacksRecordRetention       // the retention time of a late topic is unknown
@@ -388,7 +389,7 @@ func (f *Facts) doubt(now time.Time) doubt {
 	hadMembersLately := f.haveMembersLeft() && !isAbandoned
 	hasRecentMembers := f.Members > 0 || hadMembersLately
 	switch _, hasTrend := f.fallsBehind(now); {
-	case IsStalled(f, now), f.risksExpiry(now): // the group has a finding that needs action anyway
+	case IsStalled(f, now), f.risksExpiry(now): // missing facts do not matter, because the group already has a finding that needs action
 		return noDoubt
 	case f.isStanding(now) && hasRecentMembers:
 		return lacksProgress

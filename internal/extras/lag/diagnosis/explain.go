@@ -61,7 +61,8 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	return strings.TrimSuffix(text, ".") + ".", shell.Command(command, f.Group)
 }
 
-// count is like table.Count, but separates the thousands. Offsets have no separators, because operators copy them into commands.
+// count formats a number with a noun like table.Count, but adds thousands separators. Do not use it for offsets, because
+// operators copy offsets into commands.
 func count(n int64, noun string) string {
 	if n != 1 {
 		noun += "s"

@@ -33,8 +33,8 @@ type Facts struct {
 	// IsIgnored means that kcoord ignores the group, because of a lag rule or because it belongs to a console tool. Such a group
 	// gets no findings.
 	IsIgnored bool
-	// LateAfter is the group's own threshold for being late. It applies only if it is longer than Late. It does not delay the
-	// warnings about retention.
+	// LateAfter is how long a record may wait before this group counts as late. It overrides the default, Late, only if it is
+	// longer. It does not delay the warnings about retention.
 	LateAfter time.Duration
 	// Unjudged says why the other facts may be missing or out of date. It is empty if there is no such reason.
 	Unjudged      string
@@ -51,8 +51,7 @@ type Facts struct {
 	Age           time.Duration // the longest wait of an unread record; taken from its timestamp if that fits its arrival time
 	Waited        time.Duration // the longest time that kcoord has seen a record wait
 	LacksAges     bool          // kcoord does not compute ages, because lag.seconds.enable is false
-	// WaitingSince is the earliest time at which any waiting record can have arrived. A record's timestamp may be older than
-	// WaitingSince.
+	// WaitingSince is a lower bound for the arrival time of all unread records, even of those with an older timestamp.
 	WaitingSince time.Time
 	// These fields count the partitions whose lag is not fully known.
 	Uncommitted, BeyondEnd, WithoutEnd, WithoutAge int
@@ -68,11 +67,11 @@ type Facts struct {
 	TrendSince time.Time
 	Arriving   int64   // the records that arrive per minute in the late partitions
 	Advance    float64 // how fast the committed offsets have advanced since TrendSince, in records per minute
-	// MinutesOfSlowestPartition is the longest time that a late partition needs to catch up at its own pace. It may be infinite.
+	// MinutesOfSlowestPartition is the longest catch-up time among the late partitions. Each partition's time is estimated from
+	// that partition's own trend. The value may be infinite.
 	MinutesOfSlowestPartition float64
 	// TrendPause tells how much of Trend may come from the timing of commits, because the lag always grows between two commits.
-	// The pause is the time since the group's latest commit. TrendPause is the pause now minus the pause at TrendSince, divided
-	// by the time since TrendSince.
+	// It is (pause now - pause at TrendSince) / (now - TrendSince). A pause is the time since the group's latest commit.
 	TrendPause float64
 
 	// MayHaveMoved means that the facts may be out of date: a second read of the group has not confirmed that Slowest still has
@@ -90,7 +89,8 @@ type Facts struct {
 	OffsetRetention Retention
 
 	Past Past
-	// IsPastUnread means that the group's history has recent resets or rebalances that were not read into Past.
+	// IsPastUnread means that the field Past is incomplete. The group's history has recent resets or rebalances that kcoord has
+	// not read yet.
 	IsPastUnread bool
 }
 

@@ -27,8 +27,8 @@ func (f *Facts) fallsBehind(now time.Time) (does, isKnown bool) {
 	return true, true
 }
 
-// keepsPace reports whether a group only seems late, because its records have old timestamps. That requires that the group, at
-// its recent speed, would read all waiting records of its slowest partition within the duration Late.
+// keepsPace reports whether a group keeps up, although the old timestamps of its records make it seem late. The group must be
+// fast enough: at its recent speed, it must need less time than Late to read all waiting records of its slowest partition.
 func (f *Facts) keepsPace(now time.Time) bool {
 	if f.Past.Earlier.IsZero() || f.isLate(f.Waited, now) || !f.hasConsumers(now) || f.isStanding(now) {
 		return false
@@ -37,8 +37,9 @@ func (f *Facts) keepsPace(now time.Time) bool {
 	return float64(f.Slowest.Records) < perSecond*Late.Seconds()
 }
 
-// risksExpiry reports whether retention will soon delete records that a late group has not read. If the group's members are
-// committing, an old timestamp alone does not show that the group is late.
+// risksExpiry reports whether retention will soon delete records that a late group has not read. While the group's members are
+// committing, a record's old timestamp is not enough evidence. kcoord must then also have seen a record wait too long, or the
+// committed offset must have stopped moving.
 func (f *Facts) risksExpiry(now time.Time) bool {
 	if f.Age < Late || !f.RecordRetention.EndsSoon(now) {
 		return false
@@ -52,8 +53,8 @@ func (f *Facts) risksExpiry(now time.Time) bool {
 	return !membersCommit || strict.isLate(f.Waited, now) || strict.isStanding(now)
 }
 
-// CatchUp estimates the time until a group that is behind has no lag. It is known only while consumers commit records faster
-// than they arrive. A reset or retention also lowers the lag, but gives no estimate.
+// CatchUp estimates how long a lagging group needs to catch up. There is an estimate only while the committed offsets advance
+// faster than new records arrive. If the lag falls because of a reset or retention, there is no estimate.
 func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	const longest = 30 * 24 * time.Hour
 	stands := earlier(f.Slowest.Committed, f.Past.StillSince)
@@ -87,7 +88,7 @@ func CatchUp(f *Facts, now time.Time) (_ time.Duration, isKnown bool) {
 	return time.Duration(minutes * float64(time.Minute)), true
 }
 
-// isGaining reports whether consumers commit clearly more records than arrive.
+// isGaining reports whether the group's committed offsets advance clearly faster than new records arrive.
 func (f *Facts) isGaining() bool {
 	return f.HasTrend && f.Advance > 0 && -float64(f.Trend) > tolerance*f.Advance
 }

@@ -14,8 +14,9 @@ const (
 	// minRefusals is how many commits must be refused before the refusals count as lasting. A fenced zombie producer stops after
 	// fewer.
 	minRefusals = 3
-	// Refusals must last this long before they count, because another instance of the application may still commit the same
-	// partitions. The refusals of a stale member must also outlast a rebalance.
+	// refusalGrace is how long kcoord must have refused a group's commits before it reports them. During that time, another
+	// instance of the application may still commit the same partitions. staleGrace applies to commits from a stale member, whose
+	// refusals must also outlast a rebalance.
 	refusalGrace, staleGrace = 5 * time.Second, longRebalance
 )
 
@@ -32,12 +33,12 @@ func (f *Facts) isRefused(now time.Time) bool {
 		return r.Count >= minRefusals && r.Last.Sub(r.Since) >= staleGrace && now.Sub(r.Last) < membercheck.MaxStalePause
 	case now.Sub(r.Last) >= maxAbsence:
 		return IsStalled(f, now) && !f.Committed.After(r.Last)
-	case IsStalled(f, now): // a single refusal can make the application exit
+	case IsStalled(f, now): // no minimum number of refusals applies here, because a single one can make the application exit
 		return true
-	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // a zombie producer would stop sooner, or its successor would have joined or committed
+	case r.Count >= minRefusals, r.HasNoOffset && f.Members == 0: // not a zombie producer: a zombie stops after fewer refusals, and its successor joins or commits
 		return now.Sub(r.Since) >= refusalGrace
 	}
-	return r.HasNoOffset && now.Sub(r.Since) >= f.late() // a group without an offset never counts as stalled, so check the time here
+	return r.HasNoOffset && now.Sub(r.Since) >= f.late() // IsStalled cannot detect a group without an offset, so check how long ago the refusals began
 }
 
 func (f *Facts) explainRefusals() (text, command string) {

@@ -8,13 +8,14 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// Blocker.explain completes these sentences with a description of the transaction.
+// These constants are unfinished sentences for the user. Blocker.explain appends a description of the blocking transaction.
 const (
 	waitsForRecords = ". Consumers with isolation.level=read_committed wait there for "
 	waitsForOffsets = ". Consumers cannot fetch the group's offsets while some are pending in "
 )
 
-// blocker returns the transaction that a stuck group waits for, or nil, and the sentence that says so.
+// blocker returns the transaction that a stuck group waits for, or nil. waitsFor is the start of a sentence that tells the user
+// why consumers wait. Blocker.explain completes it.
 func (f *Facts) blocker(now time.Time) (_ *Blocker, waitsFor string) {
 	hasUnknownStart := f.Blocker != nil && f.Blocker.Started.IsZero()
 	if f.isBlocked(now) || hasUnknownStart {
@@ -39,7 +40,7 @@ func (f *Facts) explainStuck(now time.Time) (text, command string) {
 	if p.Others > 0 {
 		text += ". The group is also stuck in " + count(int64(p.Others), "other partition")
 	}
-	if f.isGaining() { // librdkafka and Java's consumer read a backlog in large pieces of one partition
+	if f.isGaining() { // librdkafka and Java's consumer read much of one partition's backlog at a time, so other partitions wait
 		text += ". The group is catching up in other partitions, so the consumer may only be busy with those"
 	}
 	if p.firstRecord() > p.Offset {
@@ -54,8 +55,9 @@ func (f *Facts) explainStuck(now time.Time) (text, command string) {
 
 func (p *Partition) firstRecord() int64 { return max(p.Offset, p.Record) }
 
-// SkipCommand returns the command that skips the record at which a group is stuck. It is empty for other findings and causes.
-// The command needs a group without members.
+// SkipCommand returns the command that skips the record at which a group is stuck. It returns "" if kind is not Stuck, or if the
+// cause seems to be something other than that record, such as an open transaction. The returned command works only while the
+// group has no members.
 func SkipCommand(f *Facts, kind Kind, now time.Time) string {
 	p := &f.Slowest
 	if b, _ := f.blocker(now); kind != Stuck || b != nil || p.IsUnassigned || f.IsShare || f.isGaining() {
@@ -64,13 +66,13 @@ func SkipCommand(f *Facts, kind Kind, now time.Time) string {
 	return shell.Command("kcoord offsets reset %s --topic %s:%s --to-offset %s", f.Group, p.Topic, p.Number, p.firstRecord()+1)
 }
 
-// explain completes the sentence in start with a description of the blocking transaction. It also returns a command that shows
-// more about that transaction.
+// explain appends a description of the blocking transaction to start, which is an unfinished sentence. It also returns a command
+// that shows more about that transaction.
 func (b *Blocker) explain(start string) (text, command string) {
 	switch {
 	case b.IsAtBroker:
 		text = fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
-		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // the other commands refuse a transactional id that the broker owns
+		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // commands such as `txns describe` refuse a transactional id that the broker coordinates
 	case b.Obstacle != "":
 		text = fmt.Sprintf("the transaction %q. It has ended, but %s.", b.TransactionalID, b.Obstacle)
 		return start + text, shell.Command("kcoord txns describe %s", b.TransactionalID)
