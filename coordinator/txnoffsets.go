@@ -71,11 +71,12 @@ func (n *Node) CommitInTxn(r TxnCommit, reply func(group.TxnCommitted, error)) {
 	})
 }
 
-// beginCommit checks in the transaction's shard whether offsets may be committed. The function reply must call end exactly once.
-// Until then, the commit counts as in flight.
+// beginCommit asks the transaction's shard whether offsets may be committed, and passes the response to the callback reply. The
+// callback must call its argument end exactly once. Until then, the commit counts as in flight.
 //
-// If retry is true, beginCommit waits until the producer's previous transaction is complete. The markers of that transaction wait
-// for all commits in flight. So this commit does not count as in flight during its wait, or there would be a deadlock.
+// If retry is true, beginCommit waits until the producer's previous transaction is complete. During that wait, this commit does
+// not count as in flight. Otherwise there would be a deadlock, because the markers of the previous transaction wait for the
+// commits in flight.
 func (n *Node) beginCommit(producer int64, check txn.Request, retry bool, reply func(resp txn.Response, end func(), err error)) {
 	batch := n.commits.begin(producer)
 	end := func() { n.commits.end(producer, batch) }
@@ -166,11 +167,11 @@ type inFlightCommits struct {
 	batches map[int64][]*commitBatch // by producer id, the oldest first
 }
 
-// commitBatch counts the in-flight commits of a producer that began between two of its markers. The markers of a batch wait for
-// its commits, and for those of all earlier batches.
+// A commitBatch is the set of offset commits that one producer began between two of its markers. Each marker in the field markers
+// waits until the commits of this batch and of all earlier batches have ended.
 type commitBatch struct {
 	inFlight int
-	markers  []func() // the waiting markers; once there is one, later commits begin a new batch
+	markers  []func() // each function sends a waiting marker; if the list is not empty, new commits go into a new batch
 }
 
 // begin counts a new commit as in flight. When the commit is done, the caller passes the result to the method end.

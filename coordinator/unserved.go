@@ -40,8 +40,8 @@ func (u *unserved) remove(name string) {
 	delete(u.latest, name)
 }
 
-// names returns the remembered groups or transactional ids, sorted. If isServed is true, their protocol is supported again, and
-// names forgets them all.
+// names returns the sorted names of the groups or transactional ids whose clients were refused. The caller sets isServed if
+// kcoord supports the refused protocol again. The method then clears the list.
 func (u *unserved) names(isServed bool) []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()

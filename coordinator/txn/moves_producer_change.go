@@ -23,28 +23,29 @@ import (
 type Former struct {
 	Producer Producer     `json:"producer"`
 	Status   state.Status `json:"status"` // Empty, CompleteCommit or CompleteAbort
-	// Predecessor is the producer id and epoch in the InitProducerId or EndTxn whose response issued Producer. A client may still
-	// retry that request. Predecessor is NoProducer if there is none.
+	// Predecessor is the producer id and epoch that the client sent in the InitProducerId or EndTxn that returned Producer. The
+	// client may still retry that request. Predecessor is NoProducer if there is none.
 	Predecessor Producer `json:"predecessor"`
-	// MayInit is true if the id's previous coordinator would also accept an InitProducerId from Predecessor. Predecessor is then
-	// not a zombie.
+	// MayInit is true if the coordinator before the move would have accepted an InitProducerId from Predecessor. In that case,
+	// Predecessor is not a zombie producer.
 	MayInit bool `json:"mayInit,omitempty"`
 }
 
-// producerChange is kcoord's own record about a transactional id that has moved between kcoord and the broker. It says which
-// earlier producers may get the new producer id. It is stored as JSON.
+// producerChange is kcoord's own record about a transactional id that has moved between kcoord and the broker. A move gives the
+// transactional id a new producer id (Next). The record lists the earlier producers that may continue with Next. It is stored as
+// JSON.
 type producerChange struct {
 	// Formers lists the producers from before the transactional id changed its owner, oldest first. It has several elements if
 	// the producer stayed idle during several such changes.
 	Formers    []Former  `json:"formers"`
 	Next       Producer  `json:"next"`
-	IsAtBroker bool      `json:"atBroker"` // the broker has issued Next
+	IsAtBroker bool      `json:"atBroker"` // Next comes from the broker, which has become the owner
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request from the producer Next, or a later one
 	At         time.Time `json:"at"`
 
-	// The following fields are kept in this record rather than in records of their own, because they are also needed while the
-	// broker owns the transactional id. Any other private record about the id would make kcoord count as its owner.
-	IsTold   bool            `json:"isTold,omitempty"` // a response has carried Next
+	// The following fields are also needed while the broker owns the transactional id. They cannot have records of their own: if
+	// kcoord stored any other record about the id, it would count as the id's owner.
+	IsTold   bool            `json:"isTold,omitempty"` // kcoord has sent Next to the producer in a response
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`
 	Hidden   []HiddenTopic   `json:"hidden,omitempty"`
@@ -52,25 +53,27 @@ type producerChange struct {
 	// Retired is set if an operator has retired the transactional id. It is the producer that the id had at the broker then
 	// (RetireID.AtBroker). A new producer may have started since, which ends the retirement: see entry.retired.
 	Retired *Producer `json:"retired,omitempty"`
-	// RetiredID is the producer id that the transactional id had at kcoord when an operator retired it. A restore fences a
-	// producer in the same way as a retirement does. So a fenced id counts as retired only if its producer id is still RetiredID.
-	// A producer that starts after the retirement has a different producer id.
+	// RetiredID is the producer id that the transactional id had at kcoord when an operator retired it. The epoch alone does not
+	// prove a retirement, because a restore from a backup fences producers with the same epoch. So a fenced transactional id
+	// counts as retired only if its producer id is still RetiredID. A producer that starts after the retirement gets a different
+	// producer id.
 	RetiredID ProducerID `json:"retiredID,omitempty"`
 	// LastUsed is when the transactional id was last used before kcoord gave it back to the broker, or before an operator retired
 	// it.
 	LastUsed time.Time `json:"lastUsed,omitzero"`
 }
 
-// waitsFor reports whether the id is due to move to the given owner, and waits for a request of its producer to do so. h may be
-// nil.
+// waitsFor reports whether a move of the transactional id to the given owner is waiting for the producer's next request. The
+// receiver may be nil.
 func (h *producerChange) waitsFor(to ownership.Owner) bool { return h != nil && h.WaitsFor == to }
 
 // maxFormers limits producerChange.Formers, which grows if an id moves back and forth between kcoord and the broker without a
 // transaction.
 const maxFormers = 8
 
-// followedBy returns the value of Formers for the id's next change of owner, in which f is the current producer. The result keeps
-// the earlier producers while h.Next is unused, because an idle producer still has its old producer id. h may be nil.
+// followedBy returns the new value of Formers when the transactional id moves between kcoord and the broker. f is the id's
+// current producer, and comes last in the result. If no client has used h.Next from the previous move, an idle client may still
+// have an older producer id. So in that case the result also keeps the earlier producers. The receiver may be nil.
 func (h *producerChange) followedBy(f Former) []Former {
 	if h == nil || h.IsUsed || f.Status != state.Empty || f.Producer != h.Next {
 		return []Former{f}
@@ -82,8 +85,9 @@ func (h *producerChange) followedBy(f Former) []Former {
 	return all
 }
 
-// answer answers the requests that name a producer id from before the transactional id changed its owner. isUnused means that no
-// producer has used h.Next yet, so it can still be given out.
+// answer returns kcoord's response to a request that uses a producer id from before the transactional id moved between kcoord and
+// the broker. For other requests it returns the zero Passage. The argument isUnused is true if no producer has used h.Next yet,
+// so that h.Next can still be given out.
 func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 	p := r.Producer
 	if p.ID == state.NoProducerID || p.ID == h.Next.ID && p.Epoch >= h.Next.Epoch {
@@ -105,8 +109,9 @@ func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 	return Passage{}
 }
 
-// answerCurrent answers the producer that was current before the transactional id changed its owner. The response either contains
-// the new producer id (the argument next), or has an error that makes the producer ask for a new id.
+// answerCurrent answers a request from f.Producer, the last producer before the transactional id moved between kcoord and the
+// broker. The response either contains the new producer id (the argument next), or has an error that makes the producer ask for a
+// new id. The exception is a commit in transaction version 1, which succeeds if it is a retry.
 func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	isV2 := r.Version >= 2
 	switch {
@@ -116,8 +121,8 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 		return answered(none)
 	case r.Action == ActCommit && !isV2:
 		return answered(invalidTxnState)
-	// The Java producer can abort after ILLEGAL_GENERATION and INVALID_PRODUCER_EPOCH, and Kafka Streams recovers from both.
-	// Streams does not recover from TRANSACTION_ABORTABLE.
+	// Avoid TRANSACTION_ABORTABLE in the next two cases, because Kafka Streams does not recover from it. After ILLEGAL_GENERATION
+	// or INVALID_PRODUCER_EPOCH, the Java producer can abort and Streams recovers.
 	case r.Action == ActAddImplicit && r.IsOffsets:
 		return answered(illegalGeneration)
 	case r.Action == ActAddImplicit:
@@ -127,7 +132,7 @@ func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	case r.Action == ActAddOffsets:
 		return answered(mustInitialise(r.Version))
 	}
-	return answered(unknownProducerID) // call.TxnCodeFor may turn this code into success for an abort
+	return answered(unknownProducerID) // for an abort, call.TxnCodeFor may turn this error into success
 }
 
 // answerRetry answers a producer that repeats an InitProducerId or EndTxn, because the response of the id's previous coordinator

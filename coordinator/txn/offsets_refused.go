@@ -20,9 +20,9 @@ func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // RefusalNoted is the response to OffsetsRefused.
 type RefusalNoted struct {
-	// Since is when the producer started, or when one of its transactions last committed offsets. The application has committed
-	// no output for the records that it read after this time. Since is zero if the time is unknown, for example because the shard
-	// opened during the refused transaction.
+	// Since is the time of the producer's last transactional commit of offsets, or else the time at which the producer started.
+	// The application has not committed any output for input that it consumed after Since. Since is zero if the time is unknown,
+	// for example because the shard opened during the refused transaction.
 	Since time.Time
 }
 
@@ -38,7 +38,7 @@ func (m RefusedMember) IsStale() bool {
 	switch m.Code {
 	case kerr.StaleMemberEpoch.Code, kerr.IllegalGeneration.Code, kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code, kerr.GroupIDNotFound.Code:
 		return true
-	case kerr.UnsupportedForMessageFormat.Code: // the request is too old to name a member
+	case kerr.UnsupportedForMessageFormat.Code: // this version of TxnOffsetCommit has no field for the member
 		return true
 	}
 	return false

@@ -1,9 +1,10 @@
 package txn
 
-// Pause keeps the producer of a transactional id from adding partitions. It is used while an operator's marker for a hanging
-// transaction is in flight. Without the pause, that marker could end the producer's next transaction. The response is a Result.
+// Pause keeps the producer of a transactional id from adding partitions. It is used while kcoord writes a marker with which an
+// operator ends a hanging transaction. Without the pause, that marker could end the producer's next transaction. The response is
+// a Result.
 //
-// A pause is soft state, so a restart loses it. If the marker is still missing after a restart, the node retires the producer id.
+// A pause is not stored, so a restart loses it. If the marker is still missing after a restart, the node retires the producer id.
 type Pause struct {
 	TransactionalID string
 	// End is true if the request ends one earlier Pause, instead of beginning a new one.

@@ -23,7 +23,8 @@ func protocolOf(version int16) protocol {
 	return protocolV1
 }
 
-// protocol returns the transaction version of the id's producer. It is valid even if the id is not in memory.
+// protocol returns the transaction version that the producer of the transactional id uses. The result is valid even if the id is
+// not in memory.
 func (e *entry) protocol() protocol { return cmp.Or(e.seenProtocol, e.storedProtocol) }
 
 // provenProtocol returns the producer's transaction version if the record t proves it, and otherwise protocolUnknown. It returns

@@ -71,7 +71,7 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 	if t != nil {
 		h.RetiredID = t.Producer.ID
 	}
-	h.IsUsed = h.IsAtBroker // no former producer may get h.Next any more
+	h.IsUsed = h.IsAtBroker // if the broker issued h.Next, mark it as used, so that no earlier producer can get it
 	writeProducerChange(e, h, out)
 	if t == nil {
 		return Result{none}
@@ -85,7 +85,7 @@ func (m *Machine) retireID(e *entry, r RetireID, out *output) Response {
 }
 
 // retired returns the current producer id and epoch of a retired transactional id, whether kcoord or the broker owns the id. It
-// returns nil if the id is not retired. h may be nil.
+// returns nil if the id is not retired. h is the id's producerChange record, or nil if it has none.
 func (e *entry) retired(h *producerChange) *Producer {
 	switch {
 	case h == nil || h.Retired == nil:

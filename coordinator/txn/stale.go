@@ -56,7 +56,7 @@ func (m *Machine) isLate(by, latest Client) bool {
 }
 
 func (m *Machine) noteStale(e *entry, request string, by Client, p Producer, latest Client) Stale {
-	if by.Conn >= latest.Conn { // only PredatesTerm made the request late, which is normal after an election
+	if by.Conn >= latest.Conn { // no newer connection is known, so this one just predates the leader's term: normal after an election
 		return Stale{PredatesTerm: true}
 	}
 	m.counts.Stale++

@@ -15,9 +15,9 @@ type Check struct{ TransactionalID string }
 // Entity is part of Request.
 func (r Check) Entity() (string, bool) { return id(r.TransactionalID) }
 
-// ShareCalendar sets the function with which the machine computes expiry times. The function gets a retention time, and the wall
-// clock time at which the retention ends. It returns how long to wait until the retention time has certainly passed. After a jump
-// of the wall clock, that wait can last beyond the end. Like the current time, the function's result is an input of the machine.
+// ShareCalendar sets the function that the Machine uses to schedule expiry. The function gets a retention period and the wall
+// clock time at which that period ends. It returns how long to wait until the whole period has certainly passed. After a jump of
+// the wall clock, the wait can last beyond the given end time. The Machine treats the result as an input, like the current time.
 func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
 	m.until = until
 }
@@ -42,7 +42,7 @@ func (m *Machine) nextSweep() (at time.Time, s *timerheap.Sweep[*entry], some bo
 func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	t := s.First()
 	switch {
-	case !t.Of.InMemory && s == &m.aborts: // avoid Delegate here: it can pause the queue, which would delay timeouts
+	case !t.Of.InMemory && s == &m.aborts: // s.Delegate can pause the timer queue and so delay timeouts: use Postpone
 		s.Postpone(t, m.now) // the timer fires again later if the id is unreadable
 		out.Effect(Check{t.Of.id})
 	case !t.Of.InMemory:
@@ -57,8 +57,8 @@ func (m *Machine) fire(s *timerheap.Sweep[*entry], out *output) {
 	}
 }
 
-// check handles a Check, which a timer emits if its transactional id is not in memory. It aborts a transaction that has timed
-// out, or expires the id. It does neither if the id was used after the timer was due.
+// check handles a Check request, which results from a timer that fired while its transactional id was not in memory. check aborts
+// a transaction that has timed out, or expires the id. It does neither if the id was used after the timer was due.
 func (m *Machine) check(e *entry, out *output) Response {
 	m.expiry.Done()
 	switch t := m.hard.Txn(e.id); {

@@ -50,8 +50,8 @@ func (v *Versions) logChange(c Change, from, to Finalized, r *Rewrite) {
 	e.Msg("the finalized version has changed")
 }
 
-// ownFeatures are the features that change what kcoord does. For any other feature, Kafka's tool kafka-features would change the
-// cluster instead of kcoord.
+// ownFeatures are the features that affect kcoord's behavior. The logged undo commands leave out all other features, because
+// Kafka's tool kafka-features would change those in the cluster and not in kcoord.
 var ownFeatures = []metadataversion.Feature{metadataversion.TransactionVersion, metadataversion.GroupVersion}
 
 // noteLevels returns a shell comment for the command that undoes a change. The comment lists the feature levels that this command

@@ -106,9 +106,9 @@ func (v *Versions) Change(ctx context.Context, c Change) (*Result, error) {
 	return res, v.downgrade(ctx, c, res)
 }
 
-// lowers reports whether a change may need a rewrite of records. That is so if it lowers the version or a feature. It is also so
-// if the version stays the same, but the target names a patch release. That release may be unable to read some records that the
-// latest release with this version can read.
+// lowers reports whether a change may need a rewrite of records. It returns true if the change lowers the version or a feature.
+// It also returns true if the version stays the same and the argument to names a patch release of Kafka. Releases can share a
+// metadata.version, and an early one may be unable to read some records of the latest one.
 func lowers(from, to metadataversion.Target) bool {
 	if to.Version < from.Version || to.Version == from.Version && to.Release.Patch >= 0 {
 		return true
@@ -130,8 +130,8 @@ func (v *Versions) planFor(ctx context.Context, c Change, res *Result) (err erro
 	return err
 }
 
-// downgrade switches the shards to the older formats and plans again, because records may have been written since the
-// first plan. If it fails, the shards return to the finalized version.
+// downgrade switches the shards to the older record formats. It then makes a second plan, because records may have been written
+// since the first one, and begins the rewrite. If any of this fails, the shards return to the formats of the finalized version.
 func (v *Versions) downgrade(ctx context.Context, c Change, res *Result) error {
 	v.setVersion(Finalized{Version: c.To.Version, Levels: c.To.Levels})
 	err := flush(v.shards)

@@ -19,9 +19,9 @@ func (v *Versions) CheckConsumerGroups() error {
 	return nil
 }
 
-// withoutUnreadable turns consumer groups off (group.version 0) in a target whose metadata.version is too old for their records.
-// Kafka allows consumer groups at any metadata.version. But the rewrite for such a version deletes their records, so kcoord must
-// not serve these groups any more.
+// withoutUnreadable returns the target version to, with consumer groups turned off (group.version 0) if its metadata.version is
+// too old for their records. Kafka allows consumer groups at any metadata.version. But a downgrade to such an old version deletes
+// their records, so kcoord must stop serving these groups.
 func withoutUnreadable(to metadataversion.Target) metadataversion.Target {
 	if to.Version < metadataversion.GroupVersion.Since(1) {
 		to.Levels[metadataversion.GroupVersion] = 0

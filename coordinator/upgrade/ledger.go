@@ -30,7 +30,7 @@ const ledgerFormat = 1
 // These names appear in the ledger's map of features, but they are kcoord's own flags and not features of Kafka. This build
 // accepts them, and does not act on them.
 const (
-	levelFeature = "kcoord.level" // releases up to 0.7.0 have stored it with the first consumer group
+	levelFeature = "kcoord.level" // releases up to 0.7.0 set this flag when they stored their first consumer group
 	movesFeature = "kcoord.moves" // see NoteMoves
 )
 
@@ -108,11 +108,12 @@ type Finalized struct {
 	// PrefersCluster is true if requests from the tool kafka-features apply to the cluster by default, and not only to kcoord. It
 	// is false in data that older releases have created.
 	PrefersCluster bool
-	// ClusterHadGroupVersion is true if kcoord has seen group.version turned on in the cluster. If the feature is off now, the
-	// field shows whether the cluster has turned it off or has never had it. The field is cleared once the feature is off and
-	// none of kcoord's consumer groups is affected. It is updated only while the cluster can still be downgraded to Kafka 3.
+	// ClusterHadGroupVersion is true if kcoord has seen group.version turned on in the cluster. It distinguishes a cluster that
+	// has turned the feature off from one that never had it. The field is cleared once the feature is off in the cluster and
+	// kcoord serves no consumer groups. The field is updated only while the cluster can still be downgraded to Kafka 3.
 	ClusterHadGroupVersion bool
-	// HasLostEpochs is true if a downgrade has ever deleted records. These records may have stored the epochs of consumer groups.
+	// HasLostEpochs is true if a downgrade has ever deleted records. The deleted records may have contained epochs of consumer
+	// groups, so groups skip the epochs that may have been used.
 	HasLostEpochs bool
 }
 
@@ -298,8 +299,8 @@ func (l *ledger) hasMovesNote() bool { return l != nil && l.Features[movesFeatur
 // REQUIRES: v.mu held.
 func (v *Versions) store(l *ledger) error {
 	f, err := l.finalized()
-	// Skip the check for disk space during a rewrite, so that the write waits for space instead of failing. A failure to store
-	// the end of the rewrite would not be retried.
+	// Nothing would retry a failure to store the end of a rewrite. So skip the check for disk space during a rewrite. On a full
+	// disk, the write then waits for space instead of failing.
 	if err == nil && v.o.CheckRoom != nil && v.ledger.Rewrite == nil {
 		err = v.o.CheckRoom()
 	}

@@ -61,7 +61,7 @@ func (w *rewriter) rewriteShard(s *Shard) (finished bool, err error) {
 	w.progress.Done = append(w.progress.Done, s.ID)
 	w.report.forgetShard(s.ID)
 	if w.progress.Rewritten+w.progress.Deleted == before {
-		return true, nil // nothing changed, so store nothing: checking the shard again after a restart is cheap
+		return true, nil // no record changed, so do not store the progress: checking the shard again after a restart is cheap
 	}
 	return true, w.v.storeRewrite(w.progress, false)
 }
@@ -73,8 +73,8 @@ const maxPasses = 3
 // passes goes through a shard's records until nothing is left to rewrite, and then removes the obsolete records from the log. It
 // returns false if some records must wait for open transactions, or if maxPasses passes were not enough.
 func (w *rewriter) passes(s *Shard) (finished bool, err error) {
-	// Wait until the records that the shard has appended in the old version are durable. Otherwise the compactor does not show
-	// them.
+	// The rewrite reads through the compactor, which sees only durable records. So first flush the records that the shard has
+	// appended in the old version.
 	if err := flush([]*Shard{s}); err != nil {
 		return false, err
 	}
@@ -117,7 +117,7 @@ func (p *pass) run() error {
 			return errClosing
 		}
 		if rec.Value == nil {
-			return nil // Purge removes tombstones that the target cannot read
+			return nil // skip tombstones: Purge later removes those that the older release cannot read
 		}
 		if err := p.visit(at, rec); err != nil {
 			return err

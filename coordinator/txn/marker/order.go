@@ -10,11 +10,11 @@ func (j *job) commitsOffsetsAtBroker(p *target) bool {
 	return j.Commit && p.topic == txn.BrokerOffsetsTopic
 }
 
-// mustWait reports whether marker p must wait for the other markers of its transaction. A marker that commits offsets at the
-// broker must come after the markers for the transaction's output records.
+// mustWait reports whether the marker for partition p must wait for other markers of its transaction. If the marker commits
+// offsets at the broker, it must be written after the markers of the output partitions, which hold the transaction's records.
 //
-// A deleted output partition cannot get its marker, so the node stores that marker in case the partition returns. Once the marker
-// is stored, mustWait ignores the partition, and missingOutputs decides whether p waits for it. REQUIRES mu.
+// A deleted output partition cannot get its marker. The node stores such a marker, to write it if the partition reappears. From
+// then on mustWait ignores the deleted partition, and missingOutputs decides whether p still waits. REQUIRES mu.
 func (j *job) mustWait(p *target) bool {
 	return j.commitsOffsetsAtBroker(p) && slices.ContainsFunc(j.targets, func(other target) bool {
 		isStored := other.state == deleted && other.reported && !j.reporting
@@ -22,8 +22,9 @@ func (j *job) mustWait(p *target) bool {
 	})
 }
 
-// missingOutputs returns the transaction's partitions that the brokers no longer list, and that must get their markers before
-// marker p is written. Only a marker that commits offsets at the broker waits for them.
+// missingOutputs returns the deleted partitions that hold up the marker for partition p. They belong to p's transaction, and must
+// get their markers first, but the brokers no longer list them. The result is nil unless p's marker commits offsets at the
+// broker.
 func (s *Sender) missingOutputs(j *job, p *target) []string {
 	if !j.commitsOffsetsAtBroker(p) || s.o.MissingOutputs == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn/state"
 )
 
-// Surveyor is implemented by Brokers that can describe the producers of each partition.
+// Surveyor describes the producers of each partition. An implementation of the interface Brokers may also implement Surveyor.
 type Surveyor interface {
 	// Survey asks the given partitions to describe their producers. If the list is nil, it asks all partitions. An error means
 	// that the cluster cannot be reached.
@@ -52,8 +52,8 @@ type PartitionState struct {
 	Last time.Time
 }
 
-// ProducerLister is implemented by Brokers that can list producers. If they also implement Surveyor, a restore leaves fewer
-// transactions in doubt.
+// ProducerLister is a Brokers that can also list producers. It should implement Surveyor too if it can. After a restore, kcoord
+// then finds fewer transactions whose decision is unknown and that an operator must end.
 type ProducerLister interface {
 	Brokers
 	// Producers returns the transactional producers in the cluster's partitions, except unavailable partitions. An
@@ -79,8 +79,8 @@ func SurveyorOf(b Brokers) Surveyor {
 	return nil
 }
 
-// listedSurvey turns a ProducerLister into a Surveyor. The lister gives no epochs for single partitions. So listedSurvey assumes
-// that each partition has seen a marker and the producer's latest epoch.
+// listedSurvey turns a ProducerLister into a Surveyor. A ProducerLister reports only a producer's latest epoch, not its epoch in
+// each partition. So listedSurvey assumes that each partition has seen that epoch, and already has a marker of the producer.
 type listedSurvey struct{ ProducerLister }
 
 func (l listedSurvey) Survey(ctx context.Context, _ txn.Topics) (Survey, error) {

@@ -34,8 +34,9 @@ func (j *job) takeUnreported(state targetState) []txn.Topic {
 	var topics []txn.Topic
 	for i := range j.targets {
 		p := &j.targets[i]
-		// Leave out a commit's markers for __consumer_offsets until all markers of the transaction are written. A report would
-		// remove these partitions from the transaction. kcoord could then copy the transaction's offsets to the broker too early.
+		// For a commit, do not report the markers in __consumer_offsets before all other markers are written. A report removes a
+		// partition from the transaction. Once these partitions are removed, kcoord could copy the transaction's offsets to the
+		// broker, although some markers are still missing.
 		if p.state != state || p.reported || state == written && j.Commit && p.topic == txn.OffsetsTopic {
 			continue
 		}

@@ -67,7 +67,7 @@ func (s *Sender) step() time.Duration {
 	return s.idleTime(now)
 }
 
-// retryGroups repeats the markers that a shard of groups has failed to store.
+// retryGroups retries the markers for kcoord's own partitions of __consumer_offsets whose earlier write has failed.
 func (s *Sender) retryGroups(now time.Time) {
 	type retry struct {
 		j      *job
@@ -95,8 +95,9 @@ func (s *Sender) retryGroups(now time.Time) {
 
 func (p *target) ready(now time.Time) bool { return p.state == pending && !now.Before(p.retryAt) }
 
-// leader returns the leader of a target, if a recent route has one. If the route says that the topic does not exist, the leader
-// counts as unknown. So each attempt looks the topic up again, because it may have been created since then.
+// leader returns the leader of partition p from the cache of leader lookups. The second result is false if the cache has no
+// recent leader for p. That includes a topic that the last lookup did not find: the topic may have been created since, so each
+// attempt looks it up again.
 func (s *Sender) leader(p *target, now time.Time) (int32, bool) {
 	k, cached := s.routes[p.topic]
 	leader, known := k.Leaders[p.index]
@@ -197,7 +198,7 @@ func (s *Sender) dispatch(now time.Time) {
 				continue
 			}
 			if len(s.missingOutputs(j, p)) > 0 {
-				p.retryAt = now.Add(maxBackoff) // poll, because no event signals the end of this wait
+				p.retryAt = now.Add(maxBackoff) // poll, because nothing wakes the Sender when the deleted partitions stop holding up this marker
 				continue
 			}
 			n := s.nodes[leader]
@@ -245,7 +246,7 @@ type batch struct {
 	node  int32
 	jobs  []batched
 	epoch int32 // the coordinator epoch
-	leap  int32 // the largest target.leap among the partitions that refused this batch's epoch; 0 if none did
+	leap  int32 // how far to raise the epoch: the maximum target.leap of the partitions that refused it; 0 if none did
 }
 
 type batched struct {
@@ -287,7 +288,7 @@ func (s *Sender) write(b *batch) {
 	defer cancel()
 	b.epoch = s.Epoch()
 	resp, err := s.o.Brokers.Write(ctx, b.node, b.request(b.epoch))
-	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // skip this during Close: the next Sender has a higher epoch
+	if errors.Is(err, ErrUnanswered) && s.ctx.Err() == nil { // Close needs no new epoch: the next Sender starts with a higher one
 		s.raiseEpoch()
 	}
 	now := time.Now()
@@ -343,7 +344,7 @@ func (s *Sender) idleTime(now time.Time) time.Duration {
 		}
 		for i := range j.targets {
 			if p := &j.targets[i]; p.state == pending && p.retryAt.After(now) {
-				sooner(p.retryAt) // targets that are already due wait for a busy broker; its response wakes run
+				sooner(p.retryAt) // targets that are already due need no timer: the response of their busy broker wakes the Sender
 			}
 		}
 	}

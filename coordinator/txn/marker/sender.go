@@ -60,11 +60,11 @@ type Options struct {
 	// CoordinatorEpoch is sent with every marker. It must be higher than that of any earlier Sender, because partitions
 	// refuse markers with a lower one.
 	CoordinatorEpoch int32
-	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than the argument seen. All
-	// later Senders must start above that epoch. The function must fail if this node is no longer the leader of its quorum.
+	// RaiseEpochAbove returns a coordinator epoch that is higher than all earlier ones, and higher than its argument. All later
+	// Senders must start above the returned epoch. The function must fail if this node is no longer the leader of its quorum.
 	//
-	// If the field is nil, the Sender only increments the epoch after a lost response. A marker then waits as long as its
-	// partition has seen a higher epoch.
+	// If the field is nil, the Sender changes its epoch only after a lost response, and then by one. If a partition has seen a
+	// higher epoch, its marker waits until the Sender's epoch has caught up.
 	RaiseEpochAbove func(seen int32) (int32, error)
 	Log             zerolog.Logger
 }
@@ -110,7 +110,7 @@ type target struct {
 	routeAfter time.Time     // the leader must have been looked up after this time
 	absences   int           // successive answers that the partition does not exist
 	leap       int32         // how far to raise the coordinator epoch after this partition refused it; doubles each time
-	reported   bool          // the shard was told that the target is written or deleted
+	reported   bool          // the transaction's shard was told that the marker is written or the partition is deleted
 	logged     bool          // a warning about a failure was logged
 	failure    string        // why the latest attempt failed, for Obstacle
 }
@@ -171,8 +171,9 @@ func (s *Sender) newJob(e txn.SendMarkers) *job {
 	return j
 }
 
-// takeGroups marks the targets that are shards of groups as sent, and returns them. The second result reports whether
-// there is other work. REQUIRES mu.
+// takeGroups returns the indexes of the job's pending targets in __consumer_offsets, and marks them as sent. count is the number
+// of partitions of that topic. The second result reports whether the job has other work, such as markers for brokers. REQUIRES
+// mu.
 func (j *job) takeGroups(count int) (groups []int, others bool) {
 	for i := range j.targets {
 		p := &j.targets[i]
@@ -182,7 +183,7 @@ func (j *job) takeGroups(count int) (groups []int, others bool) {
 		case int(p.index) < count:
 			p.state = sent
 			groups = append(groups, i)
-		default: // the transaction is from a time when __consumer_offsets had more partitions
+		default: // __consumer_offsets had more partitions when the transaction added this one, so treat it as deleted
 			j.markDeleted(p)
 			others = true
 		}
@@ -190,7 +191,8 @@ func (j *job) takeGroups(count int) (groups []int, others bool) {
 	return groups, others || j.open == 0
 }
 
-// writeGroups writes markers to shards of groups. The method run repeats markers that fail.
+// writeGroups writes a job's markers to kcoord's own partitions of __consumer_offsets. The argument groups has their indexes in
+// j.targets. If a write fails, retryGroups repeats it later.
 func (s *Sender) writeGroups(j *job, groups []int) {
 	m := Marker{j.Attempt.Producer, j.Commit, s.Epoch(), j.TransactionVersion, j.TransactionalID}
 	for _, i := range groups {
@@ -237,7 +239,7 @@ const (
 	maxBackoff = time.Second
 	// refusedBackoff is the time between attempts after a broker has refused a marker.
 	refusedBackoff = 10 * time.Second
-	// partialReportAfter is the time between reports of a job that is not finished.
+	// partialReportAfter is the time between two progress reports for a transaction that still lacks some markers.
 	partialReportAfter = time.Second
 	// routeAge is the maximum age of a cached route.
 	routeAge = 30 * time.Second
@@ -257,8 +259,8 @@ func (s *Sender) Counters() Counters {
 	return s.counts
 }
 
-// Waiting returns the number of transactions whose markers are not all written and reported. since is the earliest time at which
-// Send received any of these transactions.
+// Waiting returns the number of transactions whose markers are not all written and reported. The second result is the time at
+// which Send received the oldest of these transactions.
 func (s *Sender) Waiting() (n int, since time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -25,7 +25,7 @@ func Writable(name string) bool { return len(name) <= longest }
 // Codec translates records to Kafka's bytes and back. Each shard has its own.
 type Codec struct {
 	// Versions are the versions in which records are written. The zero value selects the latest ones. The field may change
-	// between two steps of the shard.
+	// between two calls of the shard's state machine.
 	Versions metadataversion.RecordVersions
 	// Unreadable is called for each unreadable record. It must not block.
 	Unreadable func(id string, key []byte, problem error)
@@ -40,8 +40,8 @@ func Index(_ storage.ShardID, key []byte) (entity []byte, class storage.Class) {
 	return []byte(k.TransactionalID), storage.Header
 }
 
-// Append appends a record's key and value. It panics if the record cannot be written, because the machine must not
-// create such records.
+// Append appends a record's key and value. It panics if the record cannot be encoded, because such a record is a bug in the
+// caller.
 func (c *Codec) Append(key, value []byte, r *Record) (k, v []byte, tombstone bool) {
 	if r.Kind != KindTxn || r.Key != nil { // write the bytes unchanged
 		return append(key, r.Key...), append(value, r.Value...), r.Tombstone

@@ -126,8 +126,8 @@ func (t *Txn) Completed(now time.Time) Txn {
 }
 
 // Retired returns the state after the producer id was retired. The epoch is then the highest one, which fences all producers that
-// use this id. Open transactions in the partitions of topics are aborted. But if the transaction is already decided as a commit,
-// it keeps that decision and its own partitions, and the argument topics is ignored.
+// use this id. The argument topics lists the partitions that must get an abort marker. It is ignored if the transaction is in the
+// state PrepareCommit: that transaction keeps its decision and its own partitions.
 func (t *Txn) Retired(topics Topics, now time.Time) Txn {
 	if !now.After(t.Updated) { // the time must be unique: see Prepared
 		now = t.Updated.Add(time.Millisecond)

@@ -10,7 +10,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// Txns is the hard state of a shard's transactional ids. It covers only the ids that are in memory.
+// Txns is the state of a shard's transactional ids that is rebuilt from records (the hard state). It covers only the ids that are
+// in memory.
 type Txns struct {
 	byID map[string]entity
 }
