@@ -18,17 +18,20 @@ type Stream byte
 
 // The streams that the state machines write. Each record is one Event.
 const (
-	// Events holds all events, except the periodic samples of offsets and the events in Deletions.
+	// Events is the main stream. It has all events except two sorts: the periodic samples of offsets, and the events that belong
+	// in the stream Deletions.
 	Events Stream = 'e'
 	// Deletions has the events that end a group in kcoord: GroupDeleted, GroupExpired and GivenBack.
 	Deletions Stream = 'd'
 )
 
-// RecentSamples has one record for each group, with its latest samples. Package historystore writes it.
+// RecentSamples is the stream of the latest periodic samples of offsets. It has one record for each group. Package historystore
+// writes it.
 const RecentSamples Stream = 'r'
 
-// Watched holds the last seen state of the broker's groups, from which kcoord derives their next events. Its keys do not have the
-// format of Key, and the limits of the history do not apply to it.
+// Watched is the stream that stores the last seen state of each group that the broker owns. kcoord compares a group's new state
+// with the stored one to derive events. The stream's keys do not have the format of Key, and the limits of the history do not
+// apply to it.
 const Watched Stream = 'w'
 
 // WatchedGroups returns the key prefix of the watched groups' records. The group's id follows the prefix.
@@ -66,7 +69,7 @@ func (s Stream) PrefixOf(name entity.Name) []byte {
 }
 
 const (
-	idAt      = len(KeyPrefix) + 4 // the position of the id in a key: after the stream, the kind of the name, and the id's length
+	idAt      = len(KeyPrefix) + 4 // the id's position in a key; the 4 bytes are the Stream (1), the entity.Kind (1) and the id's length (2)
 	keySuffix = 16                 // the size of the time and the sequence number, which end a key
 )
 

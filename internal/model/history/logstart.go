@@ -6,13 +6,15 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// LogStart records that a commit has moved a group's offset from below the log start offset to that offset or beyond. kcoord must
-// have seen the log start offset before the commit, or within seconds after it. A later observation proves nothing, because
-// retention sooner or later deletes the records that any commit has passed.
+// LogStart records that a commit has jumped over deleted records: the group's offset was below the log start offset, and the
+// commit moved it at least that far.
+//
+// kcoord must have seen the log start offset before the commit, or within seconds after it. A later observation proves nothing,
+// because retention eventually moves the log start offset past the old offset of any commit.
 type LogStart struct {
 	Topic     string
 	Partition int32
-	Commit    time.Time // Event.At of the commit
+	Commit    time.Time // the time (Event.At) of the commit that jumped over the deleted records
 	Offset    int64     // the log start offset
 	// WasSeenBefore means that kcoord saw this log start offset before the commit, while the group still had its old offset.
 	WasSeenBefore bool

@@ -12,11 +12,16 @@ type Place struct {
 	Sequence uint64
 }
 
-// SetPlace gives a stored event its Place in the log, if a state machine has written it. Only for such events does the sequence
-// number show the order in the log. An event of the kind Restored, or one with Starts, gets no Place.
+// SetPlace sets e.Place from the key of the event's stored record. There are three cases.
 //
-// The watcher's events are ordered by their times instead, and the watcher keeps these times from going back. So a watcher's
-// event gets only Place.Sequence. That number shows whether the event was written before the clock went back: see orderWatched.
+// If a state machine wrote the event, it normally gets a full Place. Only for such events does the sequence number show the order
+// in the log.
+//
+// If the event has the kind Restored or has Starts, and kcoord coordinates its group, it gets no Place.
+//
+// If the event belongs to a group that kcoord only watches at the broker, it gets only Place.Sequence. Such events are ordered by
+// their times, which the watcher keeps from going back. The sequence number shows whether the event was written before the clock
+// went back: see orderWatched.
 func (e *Event) SetPlace(at time.Time, sequence uint64) {
 	if e.Source != Coordinated {
 		e.Place.Sequence = sequence
@@ -28,7 +33,8 @@ func (e *Event) SetPlace(at time.Time, sequence uint64) {
 // IsOrdered reports whether the event has a known place in its shard's log, which orders it among other events.
 func (e *Event) IsOrdered() bool { return !e.Place.At.IsZero() }
 
-// rank orders events with equal times: samples come first, and the broker's events last.
+// rank is the sort key for events with equal times. Periodic samples of offsets come first, and events that kcoord has observed
+// at the broker come last.
 func (e *Event) rank() uint64 {
 	if e.Source != Coordinated {
 		return 1<<63 | e.Place.Sequence
@@ -60,9 +66,9 @@ func OrderedTimes(events []Event) []time.Time {
 	return times
 }
 
-// orderWatched corrects the order of the watcher's events after the clock has gone back. A Gap with the origin ClockWentBack
-// marks that moment. If an event was written before the Gap but has a later time, orderWatched lowers its entry in times to that
-// of the Gap.
+// orderWatched corrects the order of the events that kcoord has observed at the broker, after the clock has gone back. A Gap with
+// the origin ClockWentBack marks that moment. If events[i] was written before the Gap but has a later time, orderWatched lowers
+// times[i] to the Gap's time.
 func orderWatched(events []Event, times []time.Time) {
 	for i := range events {
 		mark := &events[i]

@@ -17,23 +17,23 @@ const (
 	Undone        // an operator has undone a change
 	GroupRestored // an operator has brought a deleted group back
 	RestoredTo    // an operator has brought back the offsets of an earlier time
-	Cured         // an operator has ended a group's refusals with a cure
+	Cured         // an operator has run `kcoord groups cure` on a group whose commits were refused
 
 	TopicDeleted   // offsets were deleted together with their topic
 	TopicReturned  // kcoord has put offsets back because their topic has returned
 	TopicMissing   // like TopicDeleted, but the topic exists again; set only in memory, while an undo is planned
-	NewerAtBroker  // a restored group continues from the broker's offsets
+	NewerAtBroker  // after kcoord's log was restored, a group has adopted the broker's newer offsets
 	MayHaveExpired // a deletion at the broker that cannot be told from an expiry
 	LostAtBroker   // __consumer_offsets was truncated
-	NotInLog       // a broker's coordinator shows a change that its log lacks
+	NotInLog       // the broker reports a change of a group, but __consumer_offsets has no record of it
 	LogDeleted     // the brokers have lost __consumer_offsets
 	PastRefused    // a commit that may have skipped the records of refused transactions
 	WasOff         // a Gap during which history.enable was false
-	ClockWentBack  // a Gap after the clock went back; the watcher's earlier events may have later times
+	ClockWentBack  // a Gap after the clock went back; earlier events of the broker's groups may have later times
 
-	Compaction // a Gap whose origin is neither WasOff nor ClockWentBack
+	Compaction // an event of the kind Gap, unless its origin is WasOff or ClockWentBack
 	Expiry
-	MovedToBroker // a give-back that has brought kcoord's offsets to the broker
+	MovedToBroker // kcoord has given the group back to the broker, together with its offsets
 	Discarded     // kcoord has dropped its copy of a group, and the broker keeps its own offsets
 
 	FirstCommit // the group had no offsets before; only kcoord's own groups have this origin
@@ -43,15 +43,15 @@ const (
 type reversal uint8
 
 const (
-	noUndo    reversal = iota // the change cannot be undone
-	undoOfOne                 // only an undo of a single group reverses the change
-	anyUndo                   // an undo of many groups reverses the change too
+	noUndo    reversal = iota // no undo reverses a change of offsets with this origin
+	undoOfOne                 // an operator can undo the change of offsets only for one group at a time
+	anyUndo                   // an operator can undo the change of offsets for one group, or for many at once
 )
 
 // origins describes each Origin. Never reword a phrase: events and saved plans contain it.
 var origins = [...]struct {
 	phrase     string
-	isRepair   bool // an operator's plan may name this origin in its reason; see OriginOf
+	isRepair   bool // the result of IsRepair; OriginOf accepts such an origin even if the event has an author
 	reversedBy reversal
 	isByClient bool
 }{
@@ -78,9 +78,9 @@ var origins = [...]struct {
 	FirstCommit:    {phrase: "first commit", reversedBy: anyUndo, isByClient: true},
 }
 
-// OriginOf derives the origin of an event from its kind and its Detail. An operator's plan can set any Detail, even one that
-// kcoord uses for its own changes or those of the brokers. The event is still recognized as an operator's, because a plan always
-// has an author.
+// OriginOf derives the origin of an event from its kind and its Detail (the argument text). The Detail alone is not enough,
+// because an operator can choose any text, even one that kcoord uses for its own changes or those of the brokers. An operator's
+// change always has an author, so hasAuthor tells these cases apart.
 func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 	named := originNamed(text)
 	switch {
@@ -92,7 +92,7 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 		return Expiry
 	case kind == Gap && named != WasOff && named != ClockWentBack:
 		return Compaction
-	case (named == PastRefused || named == FirstCommit) && (kind == Committed || kind == Jump): // an operator's plan never writes events of these kinds
+	case (named == PastRefused || named == FirstCommit) && (kind == Committed || kind == Jump): // operators cannot write these kinds, so trust the text
 		return named
 	case hasAuthor && !named.IsRepair():
 		return Request
@@ -124,7 +124,7 @@ func (o Origin) Phrase() string { return origins[o].phrase }
 // IsRepair reports whether an operator has brought earlier offsets back from the history.
 func (o Origin) IsRepair() bool { return origins[o].isRepair }
 
-// IsReversible reports whether an undo of one group can reverse the change.
+// IsReversible reports whether an operator can undo a change with this origin, at least for one group at a time.
 func (o Origin) IsReversible() bool { return origins[o].reversedBy != noUndo }
 
 // IsReversibleForMany reports whether an undo that covers many groups at once can reverse a change with this origin.

@@ -10,10 +10,12 @@ import (
 // Record is a history record. A nil Value deletes it.
 type Record struct{ Key, Value []byte }
 
-// Put writes or deletes history records in one step. The state machines of groups and of transactional ids both handle it. They
-// do not load the group or id, which only selects the shard. Put works whether kcoord or the broker owns the group or id, and
-// even if the history is turned off. The records must not change until the reply, which is nil. A Put without records waits until
-// all earlier steps are durable.
+// Put is a request that writes or deletes history records together. The state machines of groups and of transactional ids both
+// handle it. Name only selects the shard, so they do not load that group or id. Put works whether kcoord or the broker owns the
+// group or id, and even if the history is turned off.
+//
+// The reply is nil, and the caller must not change the records before it arrives. A Put without records waits until all earlier
+// writes of the shard are durable.
 type Put struct {
 	entity.Name
 	Records []Record
@@ -26,13 +28,13 @@ func (p Put) Entity() (id string, one bool) { return p.ID, false }
 // durable. Periodic samples of offsets have no such effect.
 type Written struct {
 	Key
-	Bytes int // the size of the key and the value, minus that of the record that this one overwrites
+	Bytes int // the size of the record's key and value, minus the size of any record that it overwrites
 	Hint  Hint
 	// Commit is the encoded event, if the event is an offset commit that replaces an earlier offset. Otherwise it is empty.
 	Commit string
 }
 
-// Hint says why a diagnosis may have to read the history of a group.
+// Hint marks an event that may matter when kcoord diagnoses a group's problems. It gives the reason to read the group's history.
 type Hint uint8
 
 const (
@@ -43,8 +45,9 @@ const (
 	IsExpiry
 )
 
-// HintOf returns the hint for an event. A commit that jumps far ahead counts as a possible reset only if kcoord knows how far the
-// group's commits usually advance. Without that condition, every group would get a hint when it starts and after each restart.
+// HintOf returns the Hint for an event. A commit that jumps far ahead gets MayBeReset for that jump only if kcoord knows how far
+// the group's commits usually advance. kcoord does not know that when a group is new, or after a restart. Without the condition,
+// every group would get MayBeReset at those times.
 func HintOf(e *Event) Hint {
 	isJump := func(c Change) bool {
 		step := c.After.Offset - c.Before.Offset
@@ -80,6 +83,6 @@ type News struct {
 	Commits []Written
 }
 
-// RecentCommit is how long after a commit kcoord still checks whether the group's previous offset was below the log start offset.
-// See LogStart.
+// RecentCommit is how long a commit counts as recent. During that time, kcoord checks whether the commit has jumped over deleted
+// records, that is, whether the group's previous offset was below the log start offset. See LogStart.
 const RecentCommit = 30 * time.Second

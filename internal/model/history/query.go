@@ -11,8 +11,8 @@ type Query struct {
 	Kinds        []Kind    // empty: all
 	// Last limits the result to this number of matching events, and keeps the latest ones. 0 means no limit.
 	Last int
-	// WithCurrent appends a sample of the group's current offsets to the result. The sample is appended even if the group has no
-	// offsets. Some of the returned events may be newer than the sample.
+	// WithCurrent appends one more event to the result: a sample that lists the group's current offsets. The sample is appended
+	// even if the group has no offsets. Although it comes last, other events in the result may be newer.
 	WithCurrent bool
 }
 

@@ -2,9 +2,9 @@ package history
 
 import "time"
 
-// HasFetched is a bit that callers of NewCommitter add to the number of a connection. It means that the client may have fetched
-// offsets on that connection. A consumer fetches offsets when it starts, and may then jump over deleted records. It does not
-// fetch them when it only reconnects.
+// HasFetched is a flag in the argument connection of NewCommitter. It means that the client may have fetched offsets on that
+// connection. This tells a restart from a reconnect: a consumer fetches offsets when it starts, but not when it only reconnects.
+// The difference matters because a consumer that starts may jump over deleted records.
 const HasFetched = 1 << 63
 
 // MaxStartPause applies when kcoord starts. It is the longest pause between a group's last commit before the start and its first
@@ -27,15 +27,15 @@ func (h Habit) IsOf(c Committer) bool {
 // HasCommitter reports whether the last committer is known.
 func (h Habit) HasCommitter() bool { return h.client != 0 }
 
-// Presume records c as the last committer, unless the habit already has one.
+// Presume records c as the client that last committed the partition's offset, unless h already knows that client.
 func (h *Habit) Presume(c Committer) {
 	if !h.HasCommitter() {
 		h.setCommitter(c)
 	}
 }
 
-// AwaitsNext reports whether the next commit must be stored as an event if it comes from c. That is the case if restore.Judge
-// needs the next commit in order to classify the previous one.
+// AwaitsNext reports whether the partition's next commit must be stored as an event if c sends it. restore.Judge cannot classify
+// some commits until it sees the following one, so that following commit must be stored too.
 func (h Habit) AwaitsNext(c Committer) bool {
 	return h.flags&awaitsAny != 0 || h.flags&awaitsNewCommitter != 0 && !h.IsOf(c)
 }
@@ -51,8 +51,8 @@ func (h *Habit) LimitUsual(records int64) {
 	}
 }
 
-// IsSettledWith reports whether c made the latest commit that moved the offset, and restore.Judge can classify that commit
-// without seeing the next one.
+// IsSettledWith reports whether two things are true. First, c sent the latest commit that moved the offset. Second, restore.Judge
+// needs no later commit to classify that commit.
 func (h Habit) IsSettledWith(c Committer) bool {
 	return h.IsOf(c) && h.flags&(awaitsNewCommitter|awaitsAny) == 0
 }
@@ -64,8 +64,9 @@ func (h Habit) IsUsual(step int64) bool {
 	return usual > 0 && max(step, usual)/JumpFactor <= min(step, usual)
 }
 
-// Reconnect records that the last committer has moved to a new connection, so that its commits there count as those of the same
-// client. It does nothing unless IsSettledWith(earlier) is true.
+// Reconnect records that a client has moved to a new connection. The arguments earlier and now identify that client on its old
+// and its new connection. Afterwards, h treats commits from now as commits of the same client. Reconnect does nothing unless
+// IsSettledWith(earlier) is true.
 func (h *Habit) Reconnect(earlier, now Committer) {
 	if h.IsSettledWith(earlier) {
 		h.session = now.session

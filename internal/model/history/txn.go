@@ -8,7 +8,7 @@ import (
 
 // Txn has the details of an event of a transactional id. The type txn.Event documents its fields.
 type Txn struct {
-	ID     string // the transactional id; set only in the shard's common history, which covers many ids
+	ID     string // the transactional id; set only in the event's copy in the shard-wide history of all ids
 	Rule   uint8
 	Serial uint64
 	// One event can stand for several equal ones. SinceFirst and SinceLast say how long before Event.At the first and the latest

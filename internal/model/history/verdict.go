@@ -1,6 +1,7 @@
 package history
 
-// Verdict says why restore.Judge has given a commit its Kind and its Standing. It is never stored.
+// Verdict is the reason why restore.Judge has classified a commit as it did: it explains the event's fields Kind and Standing. It
+// is never stored.
 type Verdict uint8
 
 // The verdicts. PastDeleted is an observed fact, and the others are only suspicions.

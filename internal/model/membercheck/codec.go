@@ -18,21 +18,22 @@ func decodeInto(r *Record, value []byte) *Record {
 	if json.Unmarshal(value, r) != nil || r.Topics == nil {
 		return &Record{Topics: map[string]Topic{}}
 	}
-	if r.Passed == 0 && r.Resumed == 0 && r.hasPassed() { // release 0.6.0 did not store HasPlainCommit
+	if r.Passed == 0 && r.Resumed == 0 && r.hasPassed() { // derive HasPlainCommit, because release 0.6.0 did not store it
 		r.HasPlainCommit = true
 	}
 	return r
 }
 
-// NoRefusals is the stored Record of a group that has no refusals, and that the broker owns while kcoord checks its commits.
+// NoRefusals is the stored form of an empty Record with IsGuarded set: the broker owns the group, kcoord checks its transactional
+// commits, and no refusal is on record.
 const NoRefusals = "{}"
 
 // Encode returns the stored form of the record. A record without offsets is stored as nil, or as NoRefusals if IsGuarded is set.
 func (r *Record) Encode() []byte { return new(Cache).Encode(r) }
 
-// Cache keeps the topics of a group's latest Record, both decoded and encoded. Most requests change none of them, and a group may
-// have thousands of partitions. The methods' results depend only on their arguments, so a caller may discard a record after it
-// has encoded it. The zero value is empty.
+// Cache keeps the topics of a group's latest Record, both decoded and encoded. That saves work, because a group may have
+// thousands of partitions, and most requests change none of the topics. The cache never affects the results of its methods, so a
+// caller may encode a Record and then decide not to store it. The zero value is empty.
 type Cache struct {
 	prefix []byte // the start of the stored form, up to the field after the topics
 	topics map[string]Topic
@@ -109,14 +110,14 @@ func marshal(v any) []byte {
 
 // The stored flags of a partition.
 const (
-	// wasFetched is always set, for compatibility. If a leader that runs release 0.6.0 read a record without this flag, it could
-	// refuse the commits of an application that has restarted.
+	// wasFetched is always set, for compatibility with release 0.6.0, which may still run on the leader of a quorum. Without the
+	// flag, that release could refuse the commits of an application that has restarted.
 	wasFetched = 1 << iota
 	isPassed
 )
 
-// encode returns the partitions as varints. Refused is stored as the difference from WayBack, and Since as the difference from
-// the previous partition's. The two zeros are placeholders for further refused offsets, which only release 0.6.0 uses.
+// encode returns the partitions as varints. It stores Refused minus WayBack, and Since minus the Since of the previous partition.
+// Each partition also has two fields that are always zero here. Only release 0.6.0 uses them, for further refused offsets.
 func (all partitions) encode() []byte {
 	const usualBytes = 16
 	b := make([]byte, 0, usualBytes*len(all))

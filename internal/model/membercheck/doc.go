@@ -5,10 +5,10 @@
 //
 // When kcoord refuses such a commit, some frameworks only log the error, and go on to the next record. If their next commit were
 // accepted, it would skip the records of the refused transactions. kcoord cannot see a consumer's position, so it does not guess
-// whether these records were read again. Instead a group keeps a [Record], until the operator declares with a cure that the
-// application has stopped:
+// whether these records were read again. Instead a group keeps a [Record], until the operator declares that the application
+// has stopped, by running `kcoord groups cure` (the cure):
 //
-//   - The Record has the way back: each partition's offset from before its first refusal.
+//   - The Record has the "way back": each partition's offset from before its first refusal.
 //   - A refused producer stays refused until it starts again, even if its group is exempt. A commit that names a current member is
 //     never refused here, because one zombie producer could then stop a healthy group.
 //   - Any other commit is accepted. If it moves an offset beyond the way back, the group gets a finding, and the operator chooses
@@ -30,7 +30,8 @@
 //
 // If an auto-commit may have passed refused records, consumers get no offsets until the cure or a committed transaction
 // (Record.IsHeld). A group of plain consumers with one stray producer looks the same, and is held too. That loses nothing.
-// The broker cannot withhold offsets. So the mirror of a held group contains the way back, and kcoord refuses to give the group back.
+// The broker cannot withhold offsets. So the broker's copy of a held group's offsets contains the way back, and kcoord refuses to
+// give the group back to the broker.
 //
 // # Guarded groups
 //

@@ -7,7 +7,7 @@ import (
 	"unicode"
 )
 
-// Pattern gives a policy to the groups that match it.
+// Pattern assigns a policy for commits without a member to all groups whose ids match Regexp.
 type Pattern[Policy any] struct {
 	Regexp *regexp.Regexp
 	Policy Policy
@@ -20,9 +20,9 @@ func Exemption(id string) string {
 
 var plainID = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.:/@-]*$`)
 
-// Escape returns an entry for the list of exemptions that matches only the group with this id. If YAML or the list's parser could
-// misread the id, the entry is a regular expression without wildcards, such as (a[,]b). It escapes with brackets where it can,
-// because a properties file would remove backslashes.
+// Escape formats a group id as an entry of the setting transaction.offset.commit.legacy.groups. The entry matches only that
+// group. If YAML or the setting's parser could misread the id, the entry is a regular expression without wildcards, such as
+// (a[,]b). Where possible, Escape uses brackets instead of backslashes, because a properties file would remove backslashes.
 func Escape(id string) string {
 	if plainID.MatchString(id) {
 		return id

@@ -36,15 +36,16 @@ type Record struct {
 
 	// Inputs has the topics to which the group's members subscribed at the first refusal.
 	Inputs []string `json:"inputs,omitempty"`
-	// Began is the earliest time from which a refused producer may have been holding unprocessed records. It is 0 until
-	// Record.Begin has run.
+	// Began is the earliest time at which one of the refused producers started or last committed. The records that it has read
+	// since then may be unprocessed. Began is 0 until Record.Begin has run.
 	Began int64 `json:"began,omitempty"`
-	// IsPreceded means that another commit, such as an auto-commit, may have stored a transaction's offsets before kcoord refused
-	// that transaction.
+	// IsPreceded means that the group's offsets may have been too far ahead even before kcoord refused a transaction. An earlier
+	// commit, such as an auto-commit, may already have covered the records of that transaction.
 	IsPreceded bool `json:"preceded,omitempty"`
 	// HasPlainCommit means that a client has advanced an offset outside a transaction after a refusal, as an auto-commit does.
 	HasPlainCommit bool `json:"plainCommit,omitempty"`
-	// Passed is when a commit first moved an offset beyond its value from before the refusals (Partition.WayBack).
+	// Passed is the first time that a commit moved one of the group's offsets beyond Partition.WayBack, the offset from before
+	// the refusals.
 	Passed int64 `json:"passed,omitempty"`
 
 	// Hold is set while kcoord withholds the group's offsets from consumers. Records of releases up to 0.7.0 lack it, so use
@@ -83,10 +84,11 @@ func compareNumbers(a, b Partition) int { return cmp.Compare(a.number, b.number)
 type Partition struct {
 	// WayBack is the offset that was committed at the time when this partition was added to the Record, or -1.
 	WayBack int64
-	// Refused is the offset that the client tried to commit in the request that added this partition to the Record.
+	// Refused is the offset in the first request that made the Record track the partition: the offset that the client tried to
+	// commit.
 	Refused int64
-	// First is the number of the refused commit that added this partition to the Record, counted like Record.Count. It is 0 if a
-	// commit outside a transaction added the partition. In both cases, Since is the time of the commit.
+	// First says which refused commit made the Record track the partition: 1 for the group's first refused commit, and so on (see
+	// Record.Count). It is 0 if a commit outside a transaction did so. In both cases, Since is the time of that commit.
 	First, Since int64
 	// IsPassed means that the committed offset may have moved past records that the application has not processed.
 	IsPassed bool
@@ -101,7 +103,7 @@ type Producer struct {
 	// NextEpoch is the epoch of the producer's next transaction, unless the producer restarts. Transaction version 2 raises the
 	// epoch with each transaction.
 	NextEpoch int16 `json:"epoch"`
-	// HasBegun means that Begin has run for the transactional id.
+	// HasBegun means that Record.Begin has already recorded when this producer started or last committed.
 	HasBegun bool `json:"begun,omitempty"`
 }
 
@@ -164,7 +166,7 @@ func (r *Record) WithoutEnded(current TopicIDs) *Record {
 	live.Topics = maps.Clone(r.Topics)
 	maps.DeleteFunc(live.Topics, func(name string, t Topic) bool {
 		id, exists := current(name)
-		return !exists && t.ID != [16]byte{} || isOtherTopic(t.ID, id) // a topic without an id is never in the catalog, so keep it
+		return !exists && t.ID != [16]byte{} || isOtherTopic(t.ID, id) // the cluster's topic list never includes a topic without an id, so keep such a topic
 	})
 	return &live
 }
@@ -186,9 +188,9 @@ func (r *Record) Refuse(now time.Time, by Client, producer Producer, offsets []O
 
 	r.enter(now, offsets, r.Count)
 
-	// If none of the refused offsets is ahead of the committed ones, an auto-commit may already have stored them. If at least one
-	// is ahead, the others are no sign of an auto-commit: many applications send their positions for all partitions, including
-	// those that have not moved.
+	// Look for a sign that an auto-commit has already stored the refused offsets: none of them is ahead of its partition's
+	// committed offset. A single unchanged offset is no such sign, because many applications send their positions for all
+	// partitions, including those that have not moved.
 	isNew := func(o Offset) bool {
 		p := r.Find(o.TopicPartition)
 		return p == nil || o.Offset > p.WayBack
@@ -237,10 +239,11 @@ func (r *Record) pass(now time.Time, tp entity.TopicPartition) {
 
 // Begin records when a refused producer started or last committed. The argument began is that time, or zero if it is unknown.
 //
-// The argument lastPlain is the latest time at which the group may have committed offsets outside a transaction. If that is after
-// began, these offsets may cover records that the producer has not processed.
+// The argument lastPlain is the latest time at which the group may have committed offsets outside a transaction. If lastPlain is
+// after began, these offsets may cover records that the producer has not processed.
 //
-// Only the call after a transactional id's first refusal has an effect, because CommitPlain has already seen the later commits.
+// Only the first call after a transactional id's first refusal has an effect. Later calls are not needed, because from that
+// refusal on, CommitPlain records each commit outside a transaction.
 func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
 	if !r.AwaitsBegin(transactionalID) {
 		return
@@ -251,7 +254,7 @@ func (r *Record) Begin(transactionalID string, began, lastPlain time.Time) {
 	r.Began = min(cmp.Or(r.Began, at), at)
 }
 
-// AwaitsBegin reports whether Begin would change the record.
+// AwaitsBegin reports whether r lists a refused producer with this transactional id, and Record.Begin has not run for it yet.
 func (r *Record) AwaitsBegin(transactionalID string) bool {
 	i := r.indexOf(FingerprintOf(transactionalID))
 	return i >= 0 && !r.Producers[i].HasBegun
@@ -317,8 +320,8 @@ func (r *Record) Reset(now time.Time, tp entity.TopicPartition, offset int64) {
 }
 
 // FirstRefusals returns when the group's problem began: the earlier of r.Began and the time of the first refused commit. It also
-// returns the offsets with which refused commits have added partitions to the record. They are keyed by the number of the refusal
-// (Partition.First).
+// returns the first refused offset of each partition (Partition.Refused), grouped by the number of the refused commit
+// (Partition.First). It leaves out the partitions that a commit outside a transaction has added to r.
 func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.TopicPartition]int64) {
 	at, offsets := cmp.Or(r.Began, r.At), map[int64]map[entity.TopicPartition]int64{}
 	for tp, p := range r.All {
@@ -333,8 +336,10 @@ func (r *Record) FirstRefusals() (began time.Time, offsets map[int64]map[entity.
 }
 
 // WayBack returns the offset at which a group can resume a partition without skipping a record, or -1 for the start of the log.
-// The argument committed is the partition's current offset, or -1. The map earlier is used only if r.IsPreceded is true. It has
-// the known offsets from before the time that FirstRefusals returns.
+// The argument committed is the partition's current offset, or -1.
+//
+// The argument earlier has the group's offsets from before its problem began (see FirstRefusals), as far as they are known.
+// WayBack uses these offsets only if r.IsPreceded is true.
 func (r *Record) WayBack(tp entity.TopicPartition, committed int64, earlier map[entity.TopicPartition]int64) int64 {
 	back := committed
 	if p := r.Find(tp); p != nil && (committed < 0 || p.WayBack < committed) {

@@ -26,8 +26,8 @@ type Cause uint8
 const (
 	// NoMember means that the commit names no member, and that the setting transaction.offset.commit.legacy refuses such commits.
 	NoMember Cause = iota + 1
-	// NotRestarted means that the group is now exempt from the member check, but that the producers whose commits were refused
-	// have not restarted yet.
+	// NotRestarted means that the group may now commit without naming a member, but kcoord still refuses the producers that it
+	// refused earlier, until they restart.
 	NotRestarted
 	_ // unused; keeps the value of StaleMember the same as in earlier releases
 	// StaleMember means that the commit comes from a stale member. Kafka refuses such commits too.
@@ -46,12 +46,11 @@ type Refusals struct {
 	IsHeld        bool // see Record.IsHeld
 	IsGuarded     bool // the broker owns the group
 
-	// Passed is the time at which a commit moved an offset beyond the value that it had before the refusals. It is zero if no
-	// commit has done so. Otherwise Partition names one of the affected partitions.
+	// Passed is when a commit moved one of the group's offsets beyond its value from before the refusals, or zero if none has. If
+	// Passed is set, Partition is one of the partitions whose offset has moved that far.
 	Passed    time.Time
 	Partition entity.TopicPartition
-	// HasResumed means that the group's transactions commit again, and have moved offsets beyond their values from before the
-	// refusals.
+	// HasResumed means that Passed is set, and that a transaction has committed to the group since the latest refusal.
 	HasResumed bool
 }
 
@@ -71,8 +70,8 @@ func (r *Record) Refusals() (all Refusals) {
 	return all
 }
 
-// shrunk returns a copy without the parts that Refusals does not need. That saves memory, because a Table keeps the copy after
-// its group is evicted.
+// shrunk returns a copy of r with only the data that the method Record.Refusals needs. A Table keeps this copy even after the
+// group is evicted from memory, so it should be small.
 func (r *Record) shrunk() *Record {
 	small := *r
 	small.Topics, small.Producers, small.Inputs, small.Hold = make(map[string]Topic, len(r.Topics)), nil, nil, nil
@@ -82,8 +81,8 @@ func (r *Record) shrunk() *Record {
 	return &small
 }
 
-// firstOfEachKind divides the partitions into at most four kinds, by IsPassed and by whether WayBack is known. It returns the
-// first partition of each kind, with Since set to the earliest value in that kind.
+// firstOfEachKind keeps at most four partitions: the first one for each combination of the conditions IsPassed and WayBack < 0.
+// In each kept partition, Since becomes the earliest Since of all partitions with the same combination.
 func (all partitions) firstOfEachKind() (kept partitions) {
 	for i := range all {
 		p, k := &all[i], 0

@@ -12,14 +12,15 @@ type Begin struct {
 	LastCommit time.Time
 }
 
-// Guard turns the member check on or off for a group while the broker owns it. The response is a group.Done.
+// Guard is a request about a group that the broker owns. It says whether kcoord checks that the group's transactional commits
+// name a member. The response is a group.Done.
 type Guard struct {
 	Group string
 	IsOn  bool
 }
 
-// Follow reports the committed offsets of a group that the broker owns, and whose commits kcoord checks. The response is a
-// group.Done.
+// Follow is a request that tells the state machine a group's committed offsets. It is for groups that the broker owns while
+// kcoord still checks their transactional commits. The response is a group.Done.
 type Follow struct {
 	Group   string
 	Offsets []Offset

@@ -29,7 +29,7 @@ type Group struct {
 	Seen time.Time
 
 	IsAtBroker bool // the broker owns the group, and kcoord does not check its commits
-	IsExempt   bool // kcoord accepts commits without a member, or would do so after a take
+	IsExempt   bool // commits without a member are allowed, or would be if kcoord owned the group
 	Refusals   Refusals
 	// Denied counts the commits that were refused because they named no member. It is reset when the operator runs `kcoord groups
 	// cure`, or when the group's transactions commit again.
@@ -40,7 +40,7 @@ type Group struct {
 type Report struct {
 	Groups      []Group
 	IsTruncated bool      // a full table has dropped groups
-	Since       time.Time // commits before this time are known only if they were refused
+	Since       time.Time // when the node started; of earlier commits, the report has only refused ones
 }
 
 // Table tracks the groups of one shard whose transactional commits name no current member. It is soft state, but a group stays in
@@ -112,8 +112,9 @@ func (t *Table) NoteMember(id, transactionalID string) {
 	}
 }
 
-// NoteRecord updates the table with a group's stored Record, which may be nil. It reports whether kcoord has begun or stopped
-// withholding the group's offsets, or whether a held group must now go back to earlier offsets.
+// NoteRecord updates the table with a group's stored Record. The argument stored is nil if the group has none. The result is true
+// if kcoord has begun or stopped withholding the group's offsets from consumers. While kcoord withholds them, the result is also
+// true if the offsets to which the group must go back may have changed.
 func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
 	isNew := !t.Has(id)
 	if stored == nil && isNew {
@@ -158,8 +159,8 @@ func (t *Table) NoteStale(id string, by Client, at time.Time, code int16, tp ent
 	s.Last, s.By, s.Code = at, by.clone(), code
 }
 
-// NoteAccepted records an accepted commit for a partition. If a stale member was refused for that partition, another member has
-// taken its place, so the table forgets those refusals.
+// NoteAccepted records that the group has accepted a commit for a partition. If the table's refusals of stale members name that
+// partition, it forgets them, because a current member has now taken the partition over.
 func (t *Table) NoteAccepted(id string, tp entity.TopicPartition) {
 	if r := t.rows[id]; r != nil && r.stale.Partition == tp {
 		r.stale = Refusals{}

@@ -1,5 +1,6 @@
 // Package ownership decides whether kcoord or the broker owns a group or a transactional id. The state machines of groups
-// and of transactional ids both keep a [State] for each name in memory. Like these machines, the package is deterministic.
+// and of transactional ids both keep a [State] in memory for each name, that is, for each group or transactional id.
+// Like these machines, the package is deterministic.
 //
 // # Who owns a name
 //
@@ -7,7 +8,7 @@
 //
 //   - A logged [Move] says who serves the name in its current phase. If nobody does, requests wait.
 //   - The name is kcoord's if the machine has records or members of it. Private records count too, so a deleted group
-//     does not come back from its mirror.
+//     does not come back from the copy of its offsets at the broker.
 //   - The name is the broker's if the broker had it when asked, or if a setting or [Question.Claim] left it there. The
 //     machine remembers this while the name is in use.
 //   - The name is kcoord's if the broker did not have it a moment ago.
@@ -26,15 +27,15 @@
 // A node asks for the owner before it forwards a request, and again before it relays the response. It relays the
 // response only if both answers have the same [Stamp]. So a move finds everything that the broker has acknowledged to a
 // client. A stamp can also change without a move, for example in a failover. The client then retries. If the stamp has
-// changed because of a take, kcoord handles an OffsetCommit, OffsetFetch or Heartbeat itself, so that the client need not
-// retry. A follower caches no answers, and asks the leader each time.
+// changed because kcoord has taken the group over, kcoord handles an OffsetCommit, OffsetFetch or Heartbeat itself, so that the
+// client need not retry. A follower caches no answers, and asks the leader each time.
 //
 // # Guarded groups
 //
 // Only the broker can coordinate a streams group. The operator has not chosen to leave such a group to the broker, so
 // kcoord keeps checking that its transactional commits name a member. A record with the label [Guard] marks the group. The
-// record applies while the broker has the group, whatever its type. It ends with a take, with an operator's give-back, or
-// when the broker no longer has the group.
+// record applies while the broker has the group, whatever its type. It ends when kcoord takes the group over, when an
+// operator gives the group back to the broker, or when the broker no longer has the group.
 //
 // # Private records
 //

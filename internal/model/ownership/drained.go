@@ -24,8 +24,8 @@ func (s *State) NoteDrained(m StaticMember) {
 	s.drained.bytes += mapEntry + len(m.Instance) + len(m.ID)
 }
 
-// WasDrained reports whether a fenced member has lost its member id because kcoord gave its group back to the broker, and not
-// because of a duplicate instance.
+// WasDrained explains why a static member was fenced. It returns true if kcoord removed the member in order to give its group
+// back to the broker. In that case the cause was not a duplicate instance.
 func (s *State) WasDrained(m StaticMember) bool {
 	if s.drained == nil {
 		return false

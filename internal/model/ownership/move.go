@@ -24,21 +24,24 @@ const Restored Phase = "restored"
 type Move struct {
 	To    Owner `json:"to"`
 	Phase Phase `json:"phase"`
-	// Serves is the owner of the group or transactional id during the phase. With Nobody, its requests wait. In the phase Done,
-	// Serves is the owner from now on. Before a move ends with the broker as the owner, its Mover must delete the group's or id's
-	// Kafka records from kcoord's log. The private records are deleted together with the move.
+	// Serves is the owner of the group or transactional id during the phase. If it is Nobody, requests for the group or id wait.
+	// In the phase Done, Serves is the final owner.
+	//
+	// If the final owner is the broker, the Mover must first delete the group's or id's Kafka records from kcoord's log. It need
+	// not delete the private records: State does that when the move ends.
 	Serves Owner `json:"serves"`
 	// Data is the Mover's own state. Only the Mover interprets it.
 	Data []byte `json:"data,omitempty"`
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
-	// Accepted names a risk that the plan of the move has accepted. Only the Mover interprets it, and it stays the same in all
-	// phases. Records from before 0.6.0 lack it, so the empty value must accept nothing.
+	// Accepted names a risk that was accepted when the move was planned. Only the Mover interprets it, and it stays the same in
+	// all phases. Releases before 0.6.0 did not store it, so an empty value must mean that no risk was accepted.
 	Accepted string `json:"accepted,omitempty"`
 	// Cause says why kcoord has begun the move by itself. All phases keep it.
 	Cause string `json:"cause,omitempty"`
 
-	// The code that calls Mover.Step sets the following fields. A Mover may set Began itself, to restart its time limits.
+	// Began, Stamp, IsResumed and IsRetried are set by the caller of Mover.Step. A Mover may also set Began, to restart the time
+	// limits of the move.
 	Began time.Time `json:"began"`
 	Stamp Stamp     `json:"stamp"`
 	// IsResumed is true if this phase was read back from the log: after a restart, a change of the leader, or a failed write to
@@ -54,8 +57,8 @@ func (m Move) Record(id string) (key, value []byte) {
 	return keyOf(MovePrefix, id), value
 }
 
-// Restore is a request that removes the members of a group that comes from a restored log. Only the state machine of groups
-// handles it. The response is nil.
+// Restore is a request that removes a group's members after kcoord's log was restored. Only the state machine of groups handles
+// it. The response is nil.
 type Restore struct {
 	entity.Name
 	Renews bool // also restart the retention time of old offsets

@@ -37,24 +37,27 @@ type Question struct {
 	// Asker is the group member whose request kcoord has forwarded to the broker. Set it only after the broker has accepted the
 	// request.
 	Asker string
-	// Claim makes the broker the owner of the group or transactional id, unless kcoord already has it. Check the client's rights
-	// first, and send a Recheck if the broker refuses the request.
+	// Claim makes the broker the owner of the group or transactional id, unless kcoord already has it. Set it only after checking
+	// the client's rights. If the broker then refuses the client's request, send another Question with Recheck set.
 	Claim bool
-	// Recheck asks the broker again, for example after it has deleted the group.
+	// Recheck discards the cached owner, so that kcoord asks the broker again. Set it, for example, after the broker has deleted
+	// the group.
 	Recheck bool
 	// IsListed means that the broker has just listed the group or transactional id, so kcoord need not ask the broker.
 	IsListed bool
-	// NoWait means that the question does not wait if a move delays the requests. The answer is then Nobody.
+	// NoWait asks for an immediate Answer even while the owner changes and other requests wait. Answer.Owner is Nobody in that
+	// case.
 	NoWait bool
-	// Found is set when a Question is repeated after an Answer with IsHidden. It is the result of asking the broker on the
-	// client's own connection: Broker if the broker has the group or transactional id, and Kcoord if it does not.
+	// Found is for repeating a Question whose Answer had IsHidden set. The caller first asks the broker over the client's own
+	// connection. It then sets Found to Broker if the broker has the group or transactional id, and to Kcoord if not.
 	Found Owner
 	// Fenced is a member that the broker has refused with FENCED_INSTANCE_ID, or nil.
 	Fenced *StaticMember
-	// Passage identifies the client whose forwarded request changes a group at the broker. It is nil for other requests.
+	// Passage is set if kcoord forwards a request that changes the group at the broker. It identifies the client that sent the
+	// request.
 	Passage *history.Passage
-	// Guard applies only together with Claim. It makes kcoord keep checking that the group's transactional commits name a member,
-	// although the broker owns the group.
+	// Guard has an effect only if Claim is set too. The broker then owns the group, but kcoord keeps checking that the group's
+	// transactional commits name a member.
 	Guard bool
 	// Commit is a transactional commit that the node must check before it forwards the commit to the broker, or nil. The check
 	// applies only to groups for which Guard was set.

@@ -20,14 +20,16 @@ type Record struct {
 	Value []byte
 }
 
-// ProducerChange is the label of the record with which kcoord switches a producer to a new producer id after its transactional id
-// has changed its owner. Unlike other private records, this one does not make kcoord the owner. It stays when kcoord gives the
-// transactional id back to the broker.
+// ProducerChange is the label of a private record about a transactional id that has moved between the broker and kcoord. kcoord
+// uses the record to switch the producer to a new producer id. Unlike other private records, this one does not make kcoord the
+// owner of the transactional id, and it stays when kcoord gives that id back to the broker.
 const ProducerChange = "txn.handover"
 
 // Guard is the label of the record that makes kcoord keep checking the transactional commits of a group that the broker owns. The
-// record is a membercheck.Record. Guard has the same value as ProducerChange, because a record with any other label would make
-// kcoord the group's owner.
+// record is a membercheck.Record.
+//
+// The record must not make kcoord the group's owner. ProducerChange is the only label that does not have that effect, so Guard
+// has the same value.
 const Guard = ProducerChange
 
 // Key returns the key of a private record of a group or transactional id.

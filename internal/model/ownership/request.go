@@ -6,8 +6,9 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
-// Request is a request for State.Handle. It is handled even if its group or transactional id is in quarantine because of an
-// unreadable record. Only a Question may have to wait: for the end of a move, or for the broker's answer.
+// Request is a request for State.Handle. It is handled even if its group or transactional id has an unreadable record, and is
+// therefore in quarantine. A Question may have to wait until a change of owner has ended, or until the broker has answered. Other
+// requests do not wait.
 type Request interface {
 	Entity() (id string, one bool)
 	isOwnership()
@@ -29,7 +30,7 @@ type Status struct {
 	IsGuarded bool
 	// Askers says when kcoord last forwarded a request of each member to the broker. It is soft state.
 	Askers     map[string]time.Time
-	Passed     time.Time         // when kcoord last forwarded any member's request, or a change such as a commit
+	Passed     time.Time         // when kcoord last forwarded to the broker a member's request, or a request that changes the group
 	TxnCommits TxnCommits        // soft state
 	Records    map[string][]byte // the private records, by label
 }
@@ -42,8 +43,8 @@ type Write struct {
 	Records []Record
 }
 
-// Log writes a phase of a Move to the shard's log. Only the code that runs moves may send this request, because that code must
-// then wake the requests that wait for the move. The response is nil or an error.
+// Log is a request that writes a phase of a Move to the shard's log. Clients' requests may be waiting for the move, and the
+// sender must wake them afterwards. So only the code that runs moves may send Log. The response is nil or an error.
 type Log struct {
 	entity.Name
 	Move    Move

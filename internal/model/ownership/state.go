@@ -17,18 +17,18 @@ const (
 	// newFor is how long kcoord trusts the broker's answer that a group or transactional id does not exist there. It is short,
 	// because a client that bypasses kcoord can create the group or id there at any time.
 	newFor = time.Second
-	// idleAfter is how long kcoord trusts the answer that the broker has a group or transactional id, if no request for it
-	// arrives. After that, kcoord asks the broker again.
+	// idleAfter is how long kcoord trusts the broker's answer that a group or transactional id exists there, counted from the
+	// latest request for it. After that, kcoord asks the broker again.
 	//
-	// idleAfter also applies instead of newFor if kcoord's account may not describe the group or id. kcoord then asks on a
-	// client's own connection, and that client may need time to reach the leader of the quorum afterwards.
+	// If kcoord's account lacks the right Describe on the group or id, idleAfter also replaces the shorter limit newFor. kcoord
+	// then gets the answer over a client's own connection, and that client may still need time to reach the leader of the quorum.
 	idleAfter = 15 * time.Second
-	// handledWithin is a grace period for the requests about a new group or transactional id that kcoord's account may not
-	// describe.
+	// handledWithin is how long Admit still accepts the broker's answer that a group or transactional id does not exist, after
+	// that answer has expired. It applies if kcoord's account lacks the right Describe on the group or id.
 	//
 	// A handler first sends a Question about the owner, and then the client's request. The broker's answer can expire between the
-	// two. Only a Question can renew the answer, because kcoord has to ask on the client's own connection. So Admit still accepts
-	// the answer for this long after it has expired.
+	// two. Without the right Describe, kcoord can renew the answer only over the client's own connection, and only a Question
+	// leads to that.
 	handledWithin = 5 * time.Second
 
 	// maxAskerBytes limits the memory in which a State lists the members whose requests kcoord has forwarded to the broker. It is
@@ -46,7 +46,7 @@ const (
 type State struct {
 	move    *Move
 	records *record
-	outside *outside // soft state; nil until kcoord has learned whether the broker has the name
+	outside *outside // soft state; nil until kcoord knows whether the broker has the group or transactional id
 	drained *drainedMembers
 	wasNew  bool // keeps the result of WasNew after Created has cleared outside
 }
@@ -63,7 +63,7 @@ type record struct {
 // outside holds what is known about a group or transactional id that kcoord has not stored.
 type outside struct {
 	Answer
-	at         time.Time // if the broker owns the name, the time of its last use; otherwise when kcoord got the Answer
+	at         time.Time // if Owner is Broker, the latest use of the group or id; otherwise when kcoord got the Answer
 	askers     map[string]time.Time
 	askerBytes int
 	prunedAt   time.Time
@@ -211,7 +211,9 @@ func (s *State) Admit(now time.Time, has bool) error {
 	return err
 }
 
-// AdmitImport is like Admit, for a request that makes kcoord the owner of the group or transactional id, whoever owns it now.
+// AdmitImport is like Admit, for a request that imports a group or transactional id. Such a request makes kcoord the owner, so it
+// is admitted even if the broker is the owner now. The result is ErrHeld during a move, unless kcoord is the owner in the current
+// phase.
 func (s *State) AdmitImport() error {
 	if s.move != nil && s.move.Serves != Kcoord {
 		return ErrHeld
@@ -256,7 +258,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 		current.IsGuarded = r.Kind == entity.Group && s.IsGuarded(has)
 		return current
 	case Learn:
-		if isOutside && current.Owner != Broker { // a late Learn must not undo a newer claim or give-back
+		if isOutside && current.Owner != Broker { // if the broker has become the owner meanwhile, a late Learn must not undo that
 			s.learn(now, r.Answer)
 		}
 		return nil

@@ -82,7 +82,7 @@ type NotOperatorError struct{ User }
 
 func (e NotOperatorError) Error() string {
 	text := fmt.Sprintf("the user %q may not use this kcoord: use sudo", e.Name)
-	_, err := user.LookupId(strconv.Itoa(e.ID)) // fails for a user outside /etc/passwd, whose Unix groups do not count
+	_, err := user.LookupId(strconv.Itoa(e.ID)) // fails if the user is not in /etc/passwd; joining a Unix group would not help then
 	if group := OperatorGroup(); err == nil && group != "" && group != "root" {
 		text += fmt.Sprintf(", or add the user to the group %s", group)
 	}
@@ -105,8 +105,8 @@ func peerOf(nc net.Conn) (User, error) {
 	if err != nil {
 		return User{}, err
 	}
-	// An empty write fails if the connection was reset. In that case the socket that was found may belong to another user, who
-	// has opened a new connection with the same ports.
+	// Check with an empty write that the connection was not reset. After a reset, another user can open a connection with the
+	// same ports, and peerID may have returned that user.
 	if _, err := nc.Write(nil); err != nil || mayBeUnmapped(id) {
 		return User{}, ErrUnknown
 	}

@@ -50,19 +50,19 @@ func askNetlink(s socket) (Socket, error) {
 		return Socket{}, errors.ErrUnsupported
 	}
 	buffer = make([]byte, 1024)
-	if _, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT); err != nil { // the kernel has answered within Sendto
+	if _, _, err := unix.Recvfrom(fd, buffer, unix.MSG_DONTWAIT); err != nil { // no need to wait: the kernel answers before Sendto returns
 		return Socket{}, errors.ErrUnsupported
 	}
 	_, _ = binary.Decode(buffer, binary.NativeEndian, &answer) // the buffer is large enough
 	isFound := answer.Type == unix.SOCK_DIAG_BY_FAMILY
 	if isFound {
 		netlinkHasWorked.Store(true)
-	} else if !netlinkHasWorked.Load() { // a missing socket gives the same error as a missing kernel module
+	} else if !netlinkHasWorked.Load() { // until a query has worked, the error may mean a missing kernel module instead of a missing socket
 		return Socket{}, errors.ErrUnsupported
 	}
 	if !isFound || answer.Inode == 0 || answer.RemotePort != question.RemotePort { // if no connection matches, the kernel returns a listening socket
 		return Socket{}, ErrUnknown
 	}
-	local := netip.AddrFrom16(answer.Local).Unmap() // only compared with the wildcard, so it is harmless that IPv4 fills only the first four bytes
+	local := netip.AddrFrom16(answer.Local).Unmap() // wrong for IPv4, which fills only the first four bytes, but good enough to detect the wildcard
 	return Socket{local.IsUnspecified(), int(answer.UID), uint64(answer.Inode)}, nil
 }

@@ -70,8 +70,8 @@ func (s *Stores) ConnectAs(ctx context.Context, nc net.Conn, addr string, cert *
 	cfg := s.ClientConfig(addr)
 	cfg.Certificates = nil
 	if cert != nil {
-		// Always present the certificate. With cfg.Certificates, Go would send none if the server does not trust its issuer, and
-		// would connect anonymously.
+		// Always present the certificate. Setting cfg.Certificates is not enough: if the server does not trust the certificate's
+		// issuer, Go then sends no certificate and connects anonymously.
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil }
 	}
 	return s.connect(ctx, nc, cfg)
@@ -101,7 +101,7 @@ func (s *Stores) handshake(ctx context.Context, c *Conn) (*Conn, error) {
 		err = s.settings().errorf("%w: add the host to the certificate, or set $endpoint.identification.algorithm to an empty value", err)
 	case errors.As(err, new(tls.RecordHeaderError)):
 		err = fmt.Errorf("%w: use the same security protocol on both sides", err)
-	case err.Error() == "local error: tls: bad record MAC": // OpenSSL does not encrypt its alert about a bad certificate
+	case err.Error() == "local error: tls: bad record MAC": // OpenSSL sends its alert about a bad certificate unencrypted, which causes this error
 		err = fmt.Errorf("%w: check that the other side trusts kcoord's certificate for this host name", err)
 	}
 	return nil, fmt.Errorf("the TLS handshake failed: %w", err)

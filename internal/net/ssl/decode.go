@@ -145,7 +145,8 @@ func (s Settings) pkcs12Trusted(data string) ([]*x509.Certificate, error) {
 	return nil, fmt.Errorf("%w: create the store with keytool -importcert, or use a PEM file", err)
 }
 
-// loadJKS reads a JKS store. Its password protects only a checksum, which Java also ignores if no password is set.
+// loadJKS reads a JKS store. The store's password is used only to verify a checksum. If no password is set, loadJKS ignores the
+// checksum, as Java does.
 func (s Settings) loadJKS(data, password, setting string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
 	unread := strings.NewReader(data)
@@ -157,8 +158,9 @@ func (s Settings) loadJKS(data, password, setting string) (keystore.KeyStore, er
 	case password != "":
 		return store, s.errorf("the password is wrong: check $%s", setting)
 	}
-	// Without a password, the checksum must be ignored, but the library always verifies it. So replace the stored checksum, which
-	// the library has just read, by the one for an empty password.
+	// No password is set, so the checksum must be ignored. But the library always verifies it. So compute the checksum for an
+	// empty password, put it in place of the stored one, and load the store again. The stored checksum is the last thing that
+	// Load has read.
 	const salt = "Mighty Aphrodite" // part of the format
 	entries := data[:len(data)-unread.Len()-sha1.Size]
 	sum := sha1.Sum([]byte(salt + entries))

@@ -18,7 +18,8 @@ const (
 var certificateBag = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 
 // checkIterations fails if a PKCS12 store or an encrypted PKCS8 key demands too much work to derive its key. In each encryption
-// scheme, the cost parameters follow the salt, which is an octet string. It leaves damaged data to the decoders.
+// scheme, the cost parameters follow the salt, which is an octet string. So checkIterations checks the numbers after each octet
+// string. It does not report damaged data, because the decoders do that.
 func checkIterations(der []byte, depth int) error {
 	for len(der) > 0 && depth < maxDERDepth {
 		value, rest, ok := cutValue(der)

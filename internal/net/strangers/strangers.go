@@ -23,11 +23,11 @@ type Limit struct {
 	lastLeft        time.Time // when a served connection last gave up its place by itself
 }
 
-// NewLimit returns a Limit that serves a fixed number of connections at once. If all places are taken, a new connection waits. It
-// evicts a served connection once the duration patience has passed since the oldest served one arrived.
+// NewLimit returns a Limit that serves a fixed number of connections at once. If all places are taken, a new connection waits. To
+// make room, the Limit evicts a served connection, but only if the oldest served connection arrived at least patience ago.
 //
-// As long as connections keep finishing, the eviction also waits until the oldest one has been served for half of patience.
-// Without this minimum, honest clients in a long queue would evict each other.
+// While connections keep finishing by themselves, there is a second condition: the oldest one must have had its place for half of
+// patience. Otherwise honest clients that have waited in a long queue would be evicted as soon as they get a place.
 func NewLimit(places int, patience time.Duration) *Limit {
 	return &Limit{places: places, patience: patience}
 }
