@@ -34,7 +34,7 @@ const (
 	NewRecord   Kind = iota // new record types
 	NewVersion              // an untagged field was added or removed, or the value became flexible
 	TaggedField             // a new tagged field; readers that do not know it skip it
-	Reads                   // readers accept the version, but nothing writes it yet
+	Reads                   // readers accept a new version of the value, but nothing writes that version yet
 )
 
 // Change describes how a version changes a record.
@@ -90,7 +90,7 @@ func (c Change) incompatibility(before *state) string {
 
 // state is the sum of all changes up to a version.
 type state struct {
-	writes    [records]int16 // version written with default features; None: not written
+	writes    [records]int16 // the value version that each record is written in with default features, or None if it is not written
 	reads     [records]int16
 	fields    Fields   // fields that readers know
 	tolerates bool     // readers follow KIP-915
@@ -132,11 +132,12 @@ func (v Version) Changes() []Change {
 	return versions[v].changes
 }
 
-// IsBackwardCompatible reports whether the previous version can read the coordinators' records that this version
-// writes. KIP-915 defines such a flag; here it covers only the coordinators' records and is derived from the table.
-// Compatible changes are tagged fields that may be ignored, and value versions that could be read before they were
-// written. All other changes are incompatible: untagged fields, tagged fields that are needed for correct results, and
-// new record types.
+// IsBackwardCompatible reports whether the previous version can read the coordinators' records that this version writes. KIP-915
+// defines such a flag. Here the flag covers only the coordinators' records, and is derived from the changes in table.go.
+//
+// Two kinds of change are compatible: a tagged field that may be ignored, and a value version that the previous version can
+// already read. All other changes are incompatible: untagged fields, tagged fields that are needed for correct results, and new
+// record types.
 func (v Version) IsBackwardCompatible() bool { return v.Known() && len(states[v].why) == 0 }
 
 // WhyNotCompatible returns the reasons why the version is not backward compatible.

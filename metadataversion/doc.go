@@ -25,7 +25,7 @@
 // would become outdated, and Kafka would use the outdated values after the next upgrade. For the same reason, groups
 // with record types that the target does not know are deleted.
 //
-// kcoord writes a field only from the version of the release that added it, while Kafka 4 writes all fields that it knows.
-// The exceptions are the tagged fields of consumer groups, which Kafka 4.0 ignores. An offset with an expiry time always
-// uses version 1 of its value, the only one with this field.
+// Kafka 4 writes all fields that it knows. kcoord writes a field only if the finalized version has reached the release that
+// added the field. The tagged fields of consumer groups are an exception to this rule, and Kafka 4.0 ignores them. An offset
+// with an expiry time always uses version 1 of its value, because no other version has this field.
 package metadataversion

@@ -6,7 +6,8 @@ import "math/bits"
 // number, so that checking a record does not allocate.
 type Fields uint32
 
-// The record fields that differ between versions. The last three members stand for losses of more than a single field.
+// The record fields that differ between versions. UnknownTags, WholeRecord and Damaged are not single fields: they stand for
+// other data that a downgrade can lose.
 const (
 	LeaderEpoch Fields = 1 << iota
 	ExpireTimestamp

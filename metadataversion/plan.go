@@ -15,7 +15,7 @@ const (
 	maxExamples = 5
 	maxTop      = 10
 	maxEntities = 1 << 14 // highest number of groups or ids whose names are stored for each loss
-	maxNames    = 4 << 20 // total bytes of these names
+	maxNames    = 4 << 20 // total bytes of the names of groups or ids that are stored for each loss
 	maxFatal    = 100
 	maxGroupIDs = 256 << 10 // total bytes of Plan.ConsumerGroups
 )
@@ -162,7 +162,7 @@ func (p *Planner) fatal(rec lossyRecord, r Result) {
 		case *groupmeta.ConsumerGroupMemberMetadataKey:
 			v := groupmeta.NewConsumerGroupMemberMetadataValue()
 			if _, err := v.Decode(rec.value); err == nil && v.ClassicMemberMetadata != nil && len(v.ClassicMemberMetadata.SupportedProtocols) > 0 {
-				return // the member uses the classic protocol, so it rejoins, and the group becomes a classic one
+				return // this member can continue: it uses the classic protocol, so it rejoins, and the group becomes a classic one
 			}
 			f.Member = k.MemberID
 		case *groupmeta.ShareGroupMemberMetadataKey:
@@ -181,9 +181,9 @@ func (p *Planner) fatal(rec lossyRecord, r Result) {
 	}
 }
 
-// producer fills in f and reports whether the lost fields stop the producer. A producer always stops if its transactional id is
-// lost. Otherwise it stops only if it is in a transaction of transaction.version 2, because older releases support only versions
-// 0 and 1.
+// producer fills in f from the record of a transactional id, and reports whether the lost fields stop the producer. A producer
+// stops if its whole record is lost. Otherwise it stops only if its open transaction needs a lost field of transaction.version 2.
+// Older releases support only transaction versions 0 and 1.
 func (f *Fatal) producer(value []byte, lost Fields) bool {
 	const ongoing, prepareAbort, dead = 1, 3, 6
 	v := txnlog.NewTransactionLogValue()

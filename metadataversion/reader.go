@@ -46,9 +46,10 @@ type Reader struct {
 	highest [records]int16 // highest value version by record; None: the reader does not know the record's types
 	fields  Fields         // tagged fields that the reader knows
 	frozen  bool           // values under key type 0 (the legacy offset commit) are always version 0
-	strict  bool           // set only for kcoord, which reads a value of an unknown version if its highest known version decodes every byte
+	strict  bool           // only for kcoord: it accepts a value of an unknown version if decoding it as the highest known version uses every byte
 
-	// What happens in each log to records of an unknown type, of an unknown version, and to damaged ones.
+	// These fields say what the reader does with a record that has an unknown type, has an unknown version, or is damaged. The
+	// index is the Log.
 	unknownType    [2]Outcome
 	unknownVersion [2]Outcome
 	damaged        [2]Outcome

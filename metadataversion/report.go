@@ -30,8 +30,8 @@ type Plan struct {
 	// Between lists the versions that the downgrade crosses and that are not backward compatible. The range includes the version
 	// of From, but not that of To.
 	Between []Version
-	// Via is the earliest release of Kafka after the target's that skips unknown record types and tagged fields (KIP-915). It is
-	// zero if the target's own release does so.
+	// Via is the earliest release of Kafka after To.Release that has KIP-915, and so skips unknown record types and tagged
+	// fields. Via is zero if To.Release itself has KIP-915.
 	Via Release
 
 	Records, Rewritten, Deleted int64
@@ -41,7 +41,7 @@ type Plan struct {
 	Fatal                       []Fatal // the first maxFatal of the clients that FatalClients counts
 
 	DeletedConsumerGroups int64    // groups of KIP-848 that lose everything except their offsets
-	ConsumerGroups        []string // sorted ids of these groups, as many as fit into maxGroupIDs
+	ConsumerGroups        []string // sorted ids of the deleted consumer groups, up to maxGroupIDs bytes in total
 }
 
 // Loss describes one kind of data, such as a field, that the records of one type lose in a downgrade.
@@ -51,7 +51,7 @@ type Loss struct {
 	What         Fields
 	Records      int64
 	Entities     int  // groups or transactional ids; 0 if the keys do not name any
-	MoreEntities bool // Entities is too low, because not all names were stored
+	MoreEntities bool // there are more groups or ids than Entities says, because not all names were stored
 	Top          []EntityCount
 	Examples     []Example
 
@@ -179,8 +179,8 @@ func (p *Plan) NameConsumerGroups(limit int) string {
 	return fmt.Sprintf("%s would be deleted (%s), but all committed offsets stay", table.Count(p.DeletedConsumerGroups, "consumer group"), names)
 }
 
-// Steps says what to do before the brokers go back to a release that does not tolerate newer records. It returns nil
-// for other releases.
+// Steps says what the operator must do before the brokers are downgraded to a release without KIP-915, which cannot skip unknown
+// record types and tagged fields. It returns nil if the target release has KIP-915.
 func (p *Plan) Steps() []string {
 	if p.Via == (Release{}) {
 		return nil
@@ -188,7 +188,7 @@ func (p *Plan) Steps() []string {
 	return []string{"run kcoord downgrade --source BROKER --to " + target(p.To)}
 }
 
-// target returns the target as the command line accepts it.
+// target formats t as an argument for kcoord downgrade --to.
 func target(t Target) string {
 	if t.Release.Patch >= 0 {
 		return t.Release.String()

@@ -58,8 +58,9 @@ func (rw *Rewriter) Reads(log Log, key, value []byte) bool {
 	return rw.reader.Read(log, key, value) == Read
 }
 
-// knows is like Reader.Knows, but returns false for record types whose feature is off in the target. If such records stayed,
-// Kafka would keep them. It would then bring back groups with outdated members when the feature is turned on again.
+// knows is like Reader.Knows, but also returns false for a record type whose feature is off after the downgrade. The downgrade
+// must delete such records. Otherwise Kafka would keep them, and would bring back groups with outdated members when the feature
+// is turned on again.
 func (rw *Rewriter) knows(t groupmeta.Type) bool {
 	if !rw.reader.Knows(t) {
 		return false
@@ -226,10 +227,11 @@ type encoder interface {
 	AppendTo(dst []byte, version int16) ([]byte, error)
 }
 
-// reencode encodes a value in the version to, which the target writes. It returns Keep if the bytes would not change.
+// reencode encodes v in the version that the target writes (the argument to). It returns Keep if the bytes would not change.
 //
-// Flexible values are encoded even if the version stays the same, because the stored bytes may differ from what Kafka writes. A
-// tagged field may have a wrong size: releases that know the field ignore the size, but others need it to find the field's end.
+// Flexible values are encoded even if the version stays the same, because the stored bytes may differ from what Kafka writes. For
+// example, a tagged field may be stored with a wrong size. Releases that know the field ignore the size, but other releases need
+// the size to find the field's end.
 func reencode(dst, stored []byte, v encoder, from, to int16, flexible bool, lost Fields) Result {
 	if from == to && !flexible && lost == 0 {
 		return Result{}

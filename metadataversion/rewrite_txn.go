@@ -40,8 +40,8 @@ func (rw *Rewriter) transaction(dst []byte, key, value []byte) Result {
 	return reencode(dst, value, v, version, to, to >= 1, lost)
 }
 
-// strip removes all tagged fields except those in the argument known. It returns the removed fields that had a value. They count
-// as lost even if the target would ignore them, because transactions can go wrong without any one of them.
+// strip removes each tagged field that is not in the set known. It returns the removed fields that had a value. These count as
+// lost even if the downgrade's target release would ignore them, because transactions need each of them for correct results.
 func strip(v txnlog.Value, known Fields) Fields {
 	var lost Fields
 	if known&PreviousProducerID == 0 && v.PreviousProducerID != -1 {

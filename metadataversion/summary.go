@@ -12,7 +12,8 @@ import (
 // maxSummarized limits each list of names in a summary.
 const maxSummarized = 10
 
-// Summary returns the report without the types of records. It names the affected groups, transactional ids and clients.
+// Summary returns a short form of the plan's report, which leaves out the record types. It names the affected groups,
+// transactional ids and clients.
 func (p *Plan) Summary() string {
 	var out strings.Builder
 	p.writeAffected(&out, maxSummarized, maxSummarized)

@@ -71,16 +71,16 @@ const (
 	V4_4_IV2
 )
 
-// versions lists all versions. Names, levels and the mark "metadata changed" are Kafka's. The record changes come from the
-// schemas, writers and readers of each release. docs/reference/records.md has a summary.
+// versions lists all metadata versions. Their names, their levels and the flag changed come from Kafka. The record changes come
+// from the schemas, writers and readers of each release. docs/reference/records.md has a summary.
 //
-// A Kafka 4.x release that adds a field writes it regardless of the finalized version. kcoord writes the field only if the
-// finalized version is at least the first version of that release. So records that kcoord writes at an older version do not
-// contain the field.
+// When a Kafka 4.x release adds a field, it writes the field at every finalized metadata.version. kcoord differs: it writes the
+// field only from the first metadata.version of that release on. So records that kcoord writes at an older version do not contain
+// the field.
 var versions = [...]struct {
 	name    string
 	level   int16
-	changed bool // the format of KRaft's own metadata changed
+	changed bool // whether this version changed the format of KRaft's own metadata
 	changes []Change
 }{
 	V0_8_0: {"0.8.0", -1, true, []Change{

@@ -5,9 +5,9 @@ import "fmt"
 // unknownPatch is the patch number of a release of which only the major and minor version are known, such as 3.4.
 const unknownPatch = -1
 
-// Release is a release of Kafka: a line such as 3.4 and a patch number.
+// Release is a release of Kafka. It consists of a release line (the major and minor version, such as 3.4) and a patch number.
 type Release struct {
-	last  Version // the last version of the line
+	last  Version // the last metadata.version of the release line, such as 3.4
 	Patch int     // negative if unknown
 }
 
@@ -49,8 +49,8 @@ func (r Release) Tolerant() Release {
 	return ReleaseOf(V3_5_IV2)
 }
 
-// Target is the start or the end of a downgrade: a finalized version, its features, and the release that reads the
-// records.
+// Target describes a cluster before or after a downgrade: its finalized version, its feature levels, and the release of Kafka
+// that reads the records.
 type Target struct {
 	Version Version
 	Levels  Levels

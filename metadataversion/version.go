@@ -11,7 +11,7 @@ type Version uint8
 // Bounds of the known versions.
 const (
 	Lowest         = V0_8_0
-	LowestLevel    = V3_0_IV1 // the first version with a feature level, which KRaft needs
+	LowestLevel    = V3_0_IV1 // the first version with a feature level; KRaft needs such a level
 	LowestOfKRaft4 = V3_3_IV3 // the lowest version that Kafka 4.x starts with
 	Latest         = V4_4_IV2
 )

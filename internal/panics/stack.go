@@ -44,10 +44,10 @@ func site(frames []runtime.Frame) string {
 var (
 	// stateful lists the packages whose state all clients share. A panic in them may leave that state locked or half changed.
 	stateful = []string{"coordinator", "storage"}
-	// helpers lists the packages that do not count as stateful, although their parent does. A request handler may call them
-	// directly, but such a call changes no state. They change state only when a shard or a log calls them.
+	// helpers lists packages that do not count as stateful, although their parent folder is in the list stateful. A request
+	// handler may call them directly, but such a call changes no state. They change state only when a shard or a log calls them.
 	helpers = []string{"coordinator/group", "coordinator/txn", "storage/recordbatch"}
-	// extras lists further exceptions from stateful. No client depends on the state of these packages, and they load it again
+	// extras lists more packages that do not count as stateful. No client depends on their state, and they reload that state
 	// after a panic.
 	extras = []string{"coordinator/internal/extras/watcher"}
 )

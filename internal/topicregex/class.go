@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// unicodeClassSize is the size of a class such as \pL, which has hundreds of ranges.
+	// unicodeClassSize is how much a class such as \pL adds to a pattern's estimated size. Such a class has hundreds of ranges.
 	unicodeClassSize = 200
-	// foldsPerSize is the cost of a range of characters if case is ignored: this many characters add 1 to the pattern's estimated
-	// size. The cost arises because compiling looks up the other cases of each character.
+	// foldsPerSize is how many characters of a case-insensitive range, such as (?i)[a-z], add 1 to a pattern's estimated size.
+	// Such a range is costly because the compiler looks up the other cases of each character.
 	foldsPerSize = 16
 	// maxFolded is higher than the code point of any character that has upper and lower case.
 	maxFolded = 0x1ffff
@@ -72,7 +72,7 @@ func (p *parser) classItem(fold bool) (text string, size int) {
 			}
 			return before + ":]", 0
 		}
-		size = len(p.rest) / 64 // charge for the failed search for ":]"
+		size = len(p.rest) / 64 // the failed search for ":]" was work, so it adds to the pattern's estimated size
 	}
 	if text, size := p.escapedClass(fold); text != "" {
 		return text, size - 1
@@ -91,8 +91,8 @@ func (p *parser) classItem(fold bool) (text string, size int) {
 	return literal(low) + "-" + literal(high), size
 }
 
-// escapedClass translates a class such as \d or \p{Greek}, for use within brackets. It returns an empty text if the rest of the
-// pattern does not begin with such a class.
+// escapedClass translates a class such as \d or \p{Greek} at the start of p.rest. The result is for use within brackets. It is
+// empty if p.rest does not begin with such a class.
 func (p *parser) escapedClass(fold bool) (text string, size int) {
 	if len(p.rest) < 2 || p.rest[0] != '\\' || !strings.Contains("dDsSwWpP", p.rest[1:2]) {
 		return "", 0

@@ -56,8 +56,8 @@ type operand struct {
 	isRepeated bool
 }
 
-// parser translates a pattern to Go's syntax. It repeats the active flags inside each operand, so that an operand's text keeps
-// its meaning when it is copied.
+// parser translates a pattern to Go's syntax. It writes the active flags into each operand, as in (?i:a). So the text of an
+// operand keeps its meaning when it is copied.
 type parser struct {
 	rest  string
 	out   []byte
@@ -213,7 +213,8 @@ func (p *parser) atom(f flags) operand {
 	return p.emit(literal(p.character()), "i", f.fold, 1)
 }
 
-// emit appends an operand to the output. If isSet is true, it wraps the operand in a group with the flag, as in (?i:a).
+// emit appends text to the output as one operand. The argument isSet says whether the given flag is on. If so, emit wraps the
+// text in a group that sets the flag, as in (?i:a).
 func (p *parser) emit(text, flag string, isSet bool, size int) operand {
 	o := operand{start: len(p.out), size: size, count: 1}
 	if isSet {

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxLength is the most bytes of a pattern. Kafka's records cannot hold a longer string.
+	// maxLength is the maximum length of a pattern in bytes. Kafka's records cannot hold a longer string.
 	maxLength = 32767
 	// maxSize limits the estimated work of compiling and matching a pattern. Each character adds 1, and a repetition such as {3}
 	// multiplies the size of its operand.
@@ -21,7 +21,7 @@ const (
 // Regex is a compiled pattern. It is safe for concurrent use.
 type Regex struct{ re *regexp.Regexp }
 
-// Error says why a pattern is refused. Its text is the message of Kafka's ConsumerGroupHeartbeat.
+// Error says why a pattern is refused. Its text is the error message that Kafka returns in a ConsumerGroupHeartbeat response.
 type Error struct {
 	Pattern     string
 	Description string // in the words of RE2/J

@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// Gather is the recommended value of Batcher.Gather for functions that ask a broker.
+// Gather is the recommended value of Batcher.Gather if the batched function sends a request to a broker.
 const Gather = time.Millisecond
 
 const (
 	// batchPatience limits the wait for the previous batch, which may hang.
 	batchPatience = 50 * time.Millisecond
-	// After a batch with several callers, the Batcher counts as busy for busyFor times Batcher.Gather. A batch that is opened in
-	// this time waits for more callers.
+	// busyFor is a multiple of Batcher.Gather. It says how long the Batcher stays busy after a batch with several callers. While
+	// the Batcher is busy, a new batch waits for more callers.
 	busyFor = 20
 )
 
-// Batcher lets concurrent callers share one run of a function. A run begins after all of its callers have arrived, so its
-// result is as fresh as that of a caller's own run. A lone caller waits at most for Gather. The zero value is ready for use.
+// Batcher lets concurrent callers share one call of a function. The shared call begins after all of its callers have arrived. So
+// each caller gets a result that is as fresh as if it had called the function itself. A lone caller is delayed by at most the
+// duration Gather. The zero value is ready for use.
 type Batcher[In, Out any] struct {
 	// Gather is how long a batch waits for more callers. It applies only while calls overlap, and shortly afterwards. Without
 	// this wait, a fast function would get only small batches.
@@ -41,8 +42,9 @@ type batch[In, Out any] struct {
 	hasResult bool
 }
 
-// Do adds an input to the next batch, and returns the batch's result. Each caller passes a function run, but only that of the
-// batch's first caller is called, with the inputs of all callers. The second result is false if that function has panicked.
+// Do adds an input to the next batch, and returns the batch's result. Every caller passes a function as the argument run, but the
+// batch uses only the function of its first caller. It calls that function with the inputs of all callers. The result ok is false
+// if the function has panicked.
 func (b *Batcher[In, Out]) Do(in In, run func([]In) Out) (_ Out, ok bool) {
 	b.mu.Lock()
 	own, gather := b.join(in)
@@ -89,8 +91,8 @@ func (b *Batcher[In, Out]) Await(ctx context.Context, in In, run func(context.Co
 	return none, ctx.Err()
 }
 
-// join adds an input to the open batch, or to a new one. If a new batch cannot begin at once, join also returns a function gather
-// that waits until it can.
+// join adds an input to the open batch, or to a new batch. If a new batch cannot begin at once, the result gather is a function
+// that waits until the batch can begin. Otherwise gather is nil.
 //
 // REQUIRES: mu held.
 func (b *Batcher[In, Out]) join(in In) (own *batch[In, Out], gather func()) {

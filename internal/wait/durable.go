@@ -35,12 +35,12 @@ func (d *Durable[Offset]) Report(end Offset, err error) {
 	Signal(d.changed)
 }
 
-// Await waits until the log has reported that all records below end are durable. Once that is reported, Await returns nil even if
-// a failure follows, such as the end of a term. If Await returns an error, the records may or may not be written. Only one
-// goroutine may wait at a time.
+// Await waits until the log has reported that all records below the offset end are durable. After that report, Await returns nil
+// even if the log then fails, for example because this node loses the leadership. If Await returns an error, the records may or
+// may not be written. Only one goroutine may wait at a time.
 //
-// Opening the shard again or closing the backend stops the log's reports. If that can happen during Await, pass a ctx that ends,
-// or Await may wait forever.
+// The log stops reporting when its shard is opened again, or when the backend is closed. If that can happen during Await, pass a
+// ctx that ends. Otherwise Await may wait forever.
 func (d *Durable[Offset]) Await(ctx context.Context, end Offset) error {
 	for {
 		d.mu.Lock()
@@ -66,9 +66,9 @@ type appender[Offset, Record any] interface {
 	Append([]Record) error
 }
 
-// Store appends steps to a log and waits until they are durable. It is for logs that have no state machine. No step may be empty.
-// The argument open is storage.Backend's method Open. Store opens the log on each call, because opening recovers the log after a
-// failed write.
+// Store appends records to a log and waits until they are durable. Each element of steps is one call of Append, and must not be
+// empty. Store is for logs that have no state machine. For the argument open, pass the method Open of a storage.Backend. Store
+// opens the log on each call, because opening recovers the log after a failed write.
 func Store[Shard, Record any, Offset ~int64, Log appender[Offset, Record]](
 	ctx context.Context, open func(Shard, func(Offset, error)) (Log, error), shard Shard, steps ...[]Record,
 ) error {
@@ -77,7 +77,7 @@ func Store[Shard, Record any, Offset ~int64, Log appender[Offset, Record]](
 	if err != nil || len(steps) == 0 {
 		return err
 	}
-	end := log.End() // read End before the appends, because it goes back when a write fails
+	end := log.End() // read before the appends, because a failed write lowers log.End()
 	for _, step := range steps {
 		if err := log.Append(step); err != nil {
 			return err

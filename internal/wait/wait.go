@@ -37,7 +37,8 @@ func Signal(c chan<- struct{}) {
 	}
 }
 
-// Reply makes an asynchronous call, and waits for its only reply. If the context ends first, the call goes on.
+// Reply runs the function call, and waits for its result. That function must pass the result to its callback reply exactly once,
+// and may do so asynchronously. If the context ends first, Reply returns, but does not cancel the work.
 func Reply[T any](ctx context.Context, call func(reply func(T, error))) (T, error) {
 	var result struct {
 		value T

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user is the id that owns the data folder and runs the process. It has no name and no special rights.
+// user is the numeric user id that owns the data folder and runs the process. This user has no name and no special rights.
 const user = 65532
 
 // epoch is the time of all files in the image, so that equal content gives equal bytes.

@@ -45,7 +45,7 @@ func open(t TB, s *Store, id storage.ShardID) (storage.Log, *Durable) {
 	return log, d
 }
 
-// put appends steps and waits until they are durable.
+// put appends each slice of records with one call of Append, and waits until all are durable.
 func put(t TB, log storage.Log, d *Durable, steps ...[]storage.Record) {
 	t.Helper()
 	for _, recs := range steps {
@@ -209,8 +209,8 @@ func testCloseMakesDurable(t *testing.T, f Factory) {
 	}
 }
 
-// testCrash crashes while steps are in flight. Acknowledged records must survive, and each step must survive completely
-// or not at all.
+// testCrash crashes the backend while appends are in flight. Acknowledged records must survive, and each append must survive
+// completely or not at all.
 func testCrash(t *testing.T, f Factory) {
 	s := f(t)
 	if s.Crash == nil {

@@ -16,11 +16,11 @@ import (
 type model struct {
 	recs []storage.Located
 	end  storage.Offset
-	// cleaned holds the records that a cleaning removed. A crash may bring them back. The field all holds every appended record,
-	// except those that a crash has lost.
+	// The field cleaned holds the records that compaction has removed. A crash may bring them back. The field named all holds
+	// every appended record, except those that were lost in a crash.
 	cleaned, all []storage.Located
-	// durableEnd is the offset up to which the log is known to be durable. The field steps contains the end offset of each step
-	// that comes after durableEnd.
+	// durableEnd is the offset up to which the log is known to be durable. The field steps contains the end offset of each append
+	// after durableEnd.
 	durableEnd storage.Offset
 	steps      []storage.Offset
 }
@@ -36,8 +36,8 @@ func (m *model) append(recs []storage.Record) {
 
 func (m *model) durable() { m.durableEnd, m.steps = m.end, nil }
 
-// crash truncates the log to the end of a step. A record that a cleaning removed comes back if the function back
-// returns true for it.
+// crash truncates the log at end, which must be the end of an append. It also restores each record that compaction has removed,
+// if the function back returns true for that record.
 func (m *model) crash(end storage.Offset, back func(storage.Located) bool) {
 	for _, r := range m.cleaned {
 		if back(r) {
@@ -84,7 +84,7 @@ func (m *model) read(from storage.Offset) []string {
 
 var entityNames = []string{"", "a", "ab", "a\x00", "\xff", "z"}
 
-// run is a shard under test with its model.
+// run holds the log of one shard under test, and the model that the log must match.
 type run struct {
 	log     storage.Log
 	durable *Durable
@@ -193,7 +193,8 @@ func testProperty(t *testing.T, f Factory) {
 	})
 }
 
-// RandomStep returns a step like those that testProperty appends. It depends only on the seed.
+// RandomStep returns random records for one call of Append, like those that testProperty appends. The result depends only on the
+// seed.
 func RandomStep(seed int) []storage.Record {
 	return rapid.Custom(func(t *rapid.T) []storage.Record {
 		switch rapid.IntRange(0, 3).Draw(t, "kind of step") {
@@ -206,7 +207,7 @@ func RandomStep(seed int) []storage.Record {
 	}).Example(seed)
 }
 
-// drawStep returns a random step. It uses few keys and values, so that records often have the same key.
+// drawStep returns random records for one call of Append. It uses few keys and values, so that records often have the same key.
 func drawStep(t *rapid.T, at time.Time) []storage.Record {
 	var recs []storage.Record
 	for range rapid.IntRange(1, 6).Draw(t, "records") {
@@ -267,9 +268,9 @@ func (r *run) waitDurable(t *rapid.T) {
 	}
 }
 
-// compare compares the log with the model. Load and Entities must return what Kafka's coordinator would load. A
-// cleaning must not change the state: replaying the records that Read returns must give the same state as replaying all
-// records that were ever appended.
+// compare compares the log with the model. Load and Entities must return what Kafka's coordinator would load. Compaction must not
+// change the state. To check that, compare replays the records from Read, and also all records that were ever appended. Both must
+// give the same state.
 func (r *run) compare(t *rapid.T) {
 	now, ever := replay(r.model.recs), replay(r.model.all)
 	for _, e := range entityNames {

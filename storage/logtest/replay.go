@@ -143,8 +143,8 @@ func (v *replayed) entities() []string {
 	return lines
 }
 
-// CheckLog checks a durable log. The argument recs contains all records that were appended to it. Loading the log's
-// entities, and replaying the records that Read returns, must both give the same state as replaying recs.
+// CheckLog checks a durable log against recs, which contains all records that were appended to the log. It replays recs to get
+// the expected state. Load and Entities must return that state. A replay of the records from Read must also give that state.
 func CheckLog(t TB, log storage.Log, recs []storage.Located) {
 	t.Helper()
 	ever, read := replay(recs), replay(readAll(t, log))

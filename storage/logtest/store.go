@@ -23,11 +23,12 @@ type TB interface {
 // Store is a backend under test, with functions that the tests need and storage.Backend does not have.
 type Store struct {
 	storage.Backend
-	// Fold updates the shard's key table. It is nil if the backend has none.
+	// Fold copies records from the shard's log to its key table, which holds the latest record of each key. Fold is nil if the
+	// backend has no key table.
 	Fold func(storage.ShardID)
-	// Clean compacts the shard's durable log at the given time. It keeps the pending records, the latest record of each
-	// key, and the control records that committed one of these latest records. It removes tombstones older than
-	// Retention. A crash may undo a cleaning.
+	// Clean compacts the durable part of a shard's log, as if the current time were now. It keeps the records of open
+	// transactions, and the latest record of each key. It also keeps a control record if that committed the latest record of a
+	// key. It removes tombstones older than Retention. A crash may undo the compaction.
 	Clean func(shard storage.ShardID, now time.Time)
 	// Reopen closes the backend and opens it again with the same data. It is nil if the backend loses its data when it
 	// is closed.
@@ -41,7 +42,7 @@ type Store struct {
 // Clean is called.
 type Factory func(t TB) *Store
 
-// OrphanShards is the lowest id of the shards that hold only orphans (records that belong to no entity).
+// OrphanShards is the first of the shard ids that are reserved for orphans (records that belong to no group or transactional id).
 const OrphanShards storage.ShardID = 0x4000
 
 // Index is the storage.Index of the tests. It decodes the keys that the function Key returns.

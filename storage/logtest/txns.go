@@ -7,11 +7,11 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// txnKey returns a body record of entity e, which the tests of transactions use.
+// txnKey returns a record for the tests of transactions. The record has the class storage.Body and belongs to the entity "e".
 func txnKey(rest, value string) storage.Record { return rec(storage.Body, "e", rest, value) }
 
-// checkEverySplit appends the records in two parts, with a fold between them, for every possible split. It checks the
-// result before and after a cleaning.
+// checkEverySplit splits the records into two parts in every possible way. For each split, it appends the first part, calls
+// Store.Fold, and appends the second part. It calls check before and after it compacts the log.
 func checkEverySplit(t *testing.T, f Factory, recs []storage.Record, check func(storage.Log)) {
 	for n := 1; n <= len(recs); n++ {
 		s := f(t)
@@ -104,8 +104,9 @@ func testPendingAndTombstones(t *testing.T, f Factory) {
 	})
 }
 
-// testSupersededTombstones checks that a superseded tombstone stays in the log until the record that it deleted is
-// removed. Otherwise a reader of the log would still see that record as pending.
+// testSupersededTombstones writes three records with one key: a record of an open transaction, a tombstone, and a newer value.
+// The tombstone must stay in the log as long as the first record does. Otherwise a reader of the log would still see the first
+// record as pending.
 func testSupersededTombstones(t *testing.T, f Factory) {
 	s := f(t)
 	log, d := open(t, s, 0)

@@ -89,7 +89,7 @@ func expectRead(t TB, log storage.Log, from storage.Offset, want ...string) {
 	if err != nil {
 		t.Fatalf("read from %d: %v", from, err)
 	}
-	var there []string // the lines of want, except superseded records that are missing in the log
+	var there []string // the lines of want, without the optional lines that Read has not returned
 	for _, l := range want {
 		l, may := strings.CutPrefix(l, superseded)
 		if !may || slices.Contains(got, l) {
@@ -99,8 +99,8 @@ func expectRead(t TB, log storage.Log, from storage.Offset, want ...string) {
 	expect(t, fmt.Sprintf("read from %d", from), got, there)
 }
 
-// checkEachView calls the function check at once, after a fold, after reopening the log, and after reopening the
-// backend. It returns the store that is open at the end.
+// checkEachView calls the function check up to four times: at once, after Store.Fold, after reopening the log, and after
+// reopening the backend. It returns the store that is open at the end.
 func checkEachView(t *testing.T, s *Store, id storage.ShardID, check func(storage.Log)) *Store {
 	log, _ := open(t, s, id)
 	check(log)

@@ -8,7 +8,8 @@ import (
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
-// Expect fails the test unless it causes exactly these numbers of panics. The test must not run in parallel.
+// Expect fails the test unless the test causes exactly the given numbers of recovered and fatal panics. The test must not run in
+// parallel.
 func Expect(t testing.TB, recovered, fatal int32) {
 	var gotRecovered, gotFatal atomic.Int32
 	panics.SetHandler(&panics.Handler{

@@ -1,8 +1,8 @@
-// Package nodekey proves to a sidecar that a connection comes from a node of its quorum. The client id is no proof, because any
-// client can choose the one that kcoord uses for its own requests.
+// Package nodekey lets a node of kcoord's quorum prove its membership when it connects to the sidecar of a broker. The client id
+// is no proof, because any client can send the same client id as kcoord.
 //
-// Each process has a random key, and shares its fingerprint with the quorum. It sends the key in a tagged field of ApiVersions,
-// which brokers ignore. So the proof needs neither SASL nor TLS, and no setting.
+// Each process has a random key, and shares the key's fingerprint with the quorum. The process sends the key in a tagged field of
+// its ApiVersions request. Brokers ignore that field. So the proof needs no SASL, no TLS and no setting.
 package nodekey
 
 import (

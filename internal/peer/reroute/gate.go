@@ -3,8 +3,8 @@
 // A client that learns a new address for a broker drops its old connection, and repeats the requests in flight. Without
 // idempotence, the broker then writes their records twice. So rerouting a broker takes three steps:
 //
-//  1. The old gateway claims the broker in the quorum's roster. While the claim lasts, all gateways give clients the old
-//     gateway's port for that broker.
+//  1. The old gateway tells the quorum that it serves the broker's producers: it claims the broker. While the claim lasts,
+//     all gateways give clients the old gateway's port for that broker.
 //  2. When the broker is assigned to another gateway, the old one holds new Produce requests. It drops its claim once the
 //     broker has answered the earlier ones.
 //  3. All gateways give clients the new port. The old gateway closes each producer's connection, and does not forward its
@@ -22,15 +22,18 @@ import (
 )
 
 const (
-	// maxDrain is how long the old gateway waits for the broker's responses.
+	// maxDrain is how long a gateway waits for the responses to its requests in flight after their broker was assigned to another
+	// gateway.
 	maxDrain = 2 * time.Second
-	// MaxHold is how long the old gateway holds requests. If the quorum has not changed the address by then, they are forwarded.
+	// MaxHold is how long a gateway holds new Produce requests after their broker was assigned to another gateway. If clients
+	// still get the old address after this time, the gateway forwards the held requests.
 	MaxHold = maxDrain + 2*time.Second
-	// refreshTime is how long a refused producer may need to learn the new address. It may reconnect to the old one meanwhile.
+	// refreshTime is how long a producer may need to learn a broker's new address after the old gateway has refused its request.
+	// The producer may reconnect to the old address meanwhile.
 	refreshTime = 5 * time.Second
 )
 
-// State says whether the quorum routes a broker's clients through this gateway.
+// State says whether clients reach a broker through this gateway. The quorum of kcoord's nodes decides that.
 type State int
 
 // The states of a Gate.
@@ -85,8 +88,8 @@ func (g *Gate) IsClaimed() bool {
 	return g.state == Assigned && g.newest > 0
 }
 
-// Enter reports whether a connection may forward a request. If so, the request is in flight until Leave is called. Enter waits
-// while the gate drains, and returns false if stop is closed meanwhile.
+// Enter reports whether a connection may forward a request. If so, the request is in flight until Leave is called. While the
+// gate's state is Draining, Enter waits for up to MaxHold. It returns false if stop is closed during that wait.
 func (g *Gate) Enter(conn uint64, stop <-chan struct{}) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -117,9 +120,11 @@ func (g *Gate) awaitChange(stop <-chan struct{}) bool {
 	return true
 }
 
-// refuses reports whether to refuse a request after the broker was rerouted to another gateway. A client that still connects here
-// after refreshTime is accepted, because a gateway that is cut off from the quorum may have sent that client to this port.
-// REQUIRES mu.
+// refuses reports whether to refuse a request after the broker was rerouted to another gateway. It refuses the connections that
+// had sent requests before the rerouting. After each such refusal, it also refuses newer connections for refreshTime. Otherwise
+// it accepts newer connections, because a gateway that is cut off from the quorum may still send clients to this port.
+//
+// REQUIRES: mu held.
 func (g *Gate) refuses(conn uint64) bool {
 	if conn <= g.newestAtMove {
 		g.refusesUntil = time.Now().Add(refreshTime)

@@ -13,15 +13,16 @@ import (
 // EncodedFlag tells kcoord that its arguments are percent-encoded, as in a URL.
 const EncodedFlag = "--percent-encoded"
 
-// Command returns a command for sh and bash in one printable line. The format has the fixed words, and %s for each value. A value
-// becomes one word, and a []string becomes one word for each element.
+// Command returns a command for sh and bash in one printable line. The argument format contains the fixed words, and %s for each
+// value. A value becomes one word, and a []string becomes one word for each element.
 //
-// If the format begins with "kcoord", the result contains no backslashes and no double quotes, so JSON and the console log show
-// it unchanged. If single quotes cannot protect a value, or if a value looks like a flag, all values are percent-encoded.
+// If format begins with "kcoord", the result contains no backslashes and no double quotes, so JSON and the console log show it
+// unchanged. In such a command, all values are percent-encoded if one of them looks like a flag, or if single quotes cannot
+// protect it.
 //
-// Values are not percent-encoded in commands of other programs, or in flags that the operator is to add to a command. Such
-// results may contain backslashes, so print them only as plain text. If the value of a flag looks like a flag itself, the two are
-// joined as --flag=value.
+// Any other format is a command of another program, or flags that the operator should add to a command. Its values are not
+// percent-encoded. The result may then contain backslashes, so print it only as plain text. If the value of a flag looks like a
+// flag itself, the two are joined as --flag=value.
 func Command(format string, values ...any) string {
 	words := make([][]string, len(values))
 	for i, v := range values {
@@ -53,9 +54,9 @@ func Command(format string, values ...any) string {
 
 var lastFlag = regexp.MustCompile(`(--[\w-]+) $`)
 
-// needsEncoding reports whether a word needs percent-encoding, because it could change when an operator copies its command from a
-// log or an error. Logs escape some characters, and error messages merge spaces. A shell expands $, ` and ! if the double quotes
-// of the log are copied too.
+// needsEncoding reports whether a word of a command needs percent-encoding. That is so if the word looks like a flag, or if it
+// could change when an operator copies the command from a log or an error message. Logs escape some characters, and error
+// messages merge spaces. If the operator also copies the log's double quotes, the shell expands $, ` and !.
 func needsEncoding(word string) bool {
 	return strings.HasPrefix(word, "-") || strings.ContainsAny(word, "'\"\\$`!") || strings.Contains(word, "  ") ||
 		strings.ContainsFunc(word, isUnprintable)

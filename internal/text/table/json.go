@@ -45,7 +45,7 @@ func skipASCII(text []byte, i int) int {
 	rest := text[i:]
 	for ; len(rest) >= 16; rest = rest[16:] {
 		a, b := binary.LittleEndian.Uint64(rest), binary.LittleEndian.Uint64(rest[8:])
-		if (a|b|(a+ones)|(b+ones))&highBits != 0 { // adding 1 sets the high bit of 0x7f
+		if (a|b|(a+ones)|(b+ones))&highBits != 0 { // a byte of 0x7f has no high bit, but gets one when 1 is added
 			break
 		}
 	}

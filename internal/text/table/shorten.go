@@ -2,8 +2,8 @@ package table
 
 import "sort"
 
-// shortener shortens the cells of a column to a width. It omits their middle, unless different cells would then look
-// the same.
+// shortener shortens the cells of a column to a width. It normally omits the middle of each cell. It omits another part if
+// different cells would otherwise look the same.
 type shortener struct {
 	width int
 	start int // how many quarters of the width show the start of the cell; the rest shows its end

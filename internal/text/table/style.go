@@ -42,7 +42,7 @@ func (s Style) Paint(c Color, text string) string {
 	return "\x1b[" + string(c) + "m" + text + "\x1b[0m"
 }
 
-// stateColors contains the colors in columns with the header STATE.
+// stateColors maps a group's state to its color. It applies to columns with the header STATE.
 var stateColors = map[string]Color{
 	"Stable": Green, "PreparingRebalance": Yellow, "CompletingRebalance": Yellow, "Assigning": Yellow, "Reconciling": Yellow,
 	"Unknown": Red, "Dead": Red,

@@ -35,7 +35,7 @@ func (e LimitError) Error() string {
 // Exceeded returns a LimitError with a formatted text.
 func Exceeded(format string, args ...any) error { return LimitError(fmt.Sprintf(format, args...)) }
 
-// pipes has the latest content of each pipe, by its path.
+// pipes maps the path of each pipe to the content that ReadFile last read from it.
 var pipes sync.Map
 
 // ReadFile is like os.ReadFile, but it fails as soon as the file exceeds the limit. A pipe such as <(...) can be read only once,

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// levels maps the ambiguous numbers to their metadata.version. Each of them is both a feature level and a major version of Kafka.
+// levels maps each ambiguous number to the metadata.version with that feature level. A number is ambiguous if it is both a
+// feature level and a major version of Kafka.
 var levels = map[int]string{1: "3.0-IV1", 2: "3.1-IV0", 3: "3.2-IV0", 4: "3.3-IV0"}
 
 // Check returns an error if a number is ambiguous, because it could mean either a release or a feature level.

@@ -4,9 +4,9 @@
 // # Limits
 //
 // A Decoder limits the depth, the number of entries, and the text that aliases repeat. An entry is a key or an item of a list.
-// The Decoder estimates their number from the punctuation before it parses the text, so commas in strings and comments count too.
-// It then counts each alias as a copy of its anchor, in which a key with its value makes two entries. It refuses %TAG directives,
-// and an anchor that contains itself.
+// Before parsing, the Decoder estimates the number of entries from the punctuation, so commas in strings and comments count too.
+// After parsing, it counts each alias as a copy of its anchor. In such a copy, a key and its value count as two entries. The
+// Decoder refuses %TAG directives, and an anchor that contains itself.
 package yamltext
 
 import (

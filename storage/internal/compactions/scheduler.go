@@ -18,7 +18,7 @@ type Scheduler struct {
 	isPostponed bool
 	closed      bool
 	running     bool
-	refused     bool           // TrySchedule has refused a compaction since the last call of acquire
+	refused     bool           // whether TrySchedule has refused a compaction since acquire last succeeded
 	granting    sync.WaitGroup // counts the calls of grant that are using db; Unregister waits for them
 	endManual   func()         // cancels the context that UntilPostponed has returned last
 }
@@ -53,9 +53,9 @@ func (c *Scheduler) Postpone() {
 	time.AfterFunc(Pause, func() { set(false); c.grant() })
 }
 
-// UntilPostponed returns a context for a manual compaction. It is canceled with the given cause when Postpone is called. Without
-// this context, a manual compaction could wait indefinitely on a full disk: pebble prefers its automatic compactions, and repeats
-// them until they succeed. Use only one such context at a time.
+// UntilPostponed returns a context for a manual compaction. Postpone cancels this context with the given cause. Otherwise a
+// manual compaction could wait indefinitely on a full disk, because pebble runs its automatic compactions first, and repeats them
+// until they succeed. Use only one such context at a time.
 func (c *Scheduler) UntilPostponed(parent context.Context, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
 	c.mu.Lock()
@@ -99,8 +99,8 @@ func (c *Scheduler) acquire() bool {
 	return true
 }
 
-// release frees the compaction slot. It reports whether TrySchedule has refused a compaction meanwhile. The caller must then call
-// grant again, because pebble does not repeat a refused request.
+// release frees the only compaction slot. It reports whether TrySchedule has refused a compaction since acquire last succeeded.
+// If so, the caller must call grant again, because pebble does not repeat a refused request.
 func (c *Scheduler) release() (refused bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

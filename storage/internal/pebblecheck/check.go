@@ -56,8 +56,8 @@ func Check(fs vfs.FS, dir string) (*Database, error) {
 	return d, nil
 }
 
-// newestFormat returns the highest format in the names of the marker files, or 0. Pebble's own error for an unknown format
-// cannot be told from damage.
+// newestFormat returns the highest format version in the names of pebble's marker files, or 0. Check needs it because pebble's
+// own error for an unknown format looks the same as an error for damage.
 func newestFormat(names []string) (newest uint64) {
 	for _, name := range names {
 		var sequence, version uint64
@@ -104,8 +104,8 @@ func damagedAt(name string, offset int) error {
 	return damaged("%s has a bad record at byte %d", name, offset)
 }
 
-// asDamage turns an error of pebble into storage.ErrCorrupt, because pebble marks only some damage as such. A failed system call
-// counts as damage only if a file is missing.
+// asDamage turns an error of pebble into storage.ErrCorrupt, because pebble does not mark every kind of damage as corruption. The
+// error of a failed system call is returned unchanged, unless it says that a file is missing.
 func asDamage(subject string, err error) error {
 	if errno, ok := errors.AsType[syscall.Errno](err); err == nil || ok && !errors.Is(errno, os.ErrNotExist) {
 		return err

@@ -113,10 +113,10 @@ func (f *recordFile) records() iter.Seq[[]byte] {
 	}
 }
 
-// laterChunks yields the valid chunks after the bad one at which the method records has stopped.
+// laterChunks yields the valid chunks that follow the first bad chunk. The method records has stopped at that chunk.
 //
-// The bad chunk's length may be wrong, so laterChunks tries each offset nearby. Further on, it follows the chunks from the start
-// of each block. That skips the old content of a recycled WAL quickly.
+// The bad chunk's length may be wrong, so laterChunks tries every offset within one block size of it. Beyond that range, an
+// invalid chunk makes laterChunks jump to the next block. That skips the old content of a recycled WAL quickly.
 func (f *recordFile) laterChunks() iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
 		for at := f.end; at < len(f.data); {

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// endFile records how far the newest WAL was synced (see syncedEnd). Pebble ignores the file. Its name sorts before the WALs.
-	// So if a program copies an open database in that order, the copied file never points beyond the end of the copied WAL.
+	// endFile is the file that records how far the newest WAL was synced (see syncedEnd). Pebble ignores it. Its name sorts
+	// before the names of the WALs. So a program that copies an open database in the order of the names copies endFile first, and
+	// the copy never points beyond the end of the copied WAL.
 	endFile = "000000.synced"
 	// endFile contains the WAL's number, the synced length and a checksum, in little-endian order.
 	endChecksumAt, endSize = 16, 20

@@ -7,11 +7,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// NoteWAL stores the number of the newest WAL in the name of an empty file, which pebble ignores. Otherwise the loss of that WAL
-// would look like a crash just before its creation. The file needs no sync, because a stale or missing one is harmless.
+// NoteWAL creates an empty file whose name contains the number of the newest WAL. Pebble ignores the file. Without it, Check
+// could not tell a lost WAL from a crash just before that WAL was created. The file needs no sync, because a stale or missing
+// file is harmless.
 //
 // REQUIRES: the folder was synced after the WAL was created, and pebble.Open has returned. The WAL that pebble.Open creates needs
-// no such file, because pebble writes the OPTIONS file after it.
+// no such file: pebble writes the OPTIONS file afterwards, which proves that the WAL existed.
 func NoteWAL(fs vfs.FS, dir string, number uint64) error {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -30,11 +31,12 @@ func NoteWAL(fs vfs.FS, dir string, number uint64) error {
 	return err
 }
 
-// WrapWAL wraps a WAL that pebble is about to write, and corrects the sync offset in each chunk's header. Pebble's own count
-// leaves out each write that fills a block, so it falls far behind after large batches.
+// WrapWAL wraps a WAL that pebble is about to write. The wrapper corrects the sync offset in each chunk's header, which says how
+// many bytes of the WAL are already synced. Pebble's own value leaves out each write that fills a block, so that value is far too
+// low after large batches.
 //
-// After each sync, the wrapper also stores the synced length in a file beside the WAL. It writes that file through fs, which must
-// not wait for disk space.
+// After each sync, the wrapper also stores the synced length in a file beside the WAL. It writes that file through fs. Calls of
+// fs must not wait for disk space.
 func WrapWAL(wal vfs.File, fs vfs.FS, path string) vfs.File {
 	number, _ := walFiles.number(fs.PathBase(path))
 	return &correctedWAL{File: wal, end: &endWriter{fs: fs, path: fs.PathJoin(fs.PathDir(path), endFile), wal: number}}

@@ -7,15 +7,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// DeleteObsoleteWALs deletes the WALs that are flushed. When pebble opens a database, it deletes them only after another
-// flush, for which a full disk has no room.
+// DeleteObsoleteWALs deletes the WALs whose data is already flushed to tables. Pebble would delete them when it opens the
+// database, but only after another flush. A full disk has no room for that flush.
 func (d *Database) DeleteObsoleteWALs() error {
 	obsolete := slices.DeleteFunc(walFiles.numbers(d.names), func(n uint64) bool { return n >= d.manifest.oldestWAL })
 	if len(obsolete) == 0 {
 		return nil
 	}
-	// Sync first, because a killed process may have left the MANIFEST or its marker unsynced. A power failure could then bring
-	// back an older MANIFEST, which still needs these WALs.
+	// Sync the MANIFEST and its marker file first, because a killed process may have left them unsynced. Without the sync, a
+	// power failure could bring back an older MANIFEST, which still needs the WALs that are deleted below.
 	err := d.syncManifest()
 	for i := 0; i < len(obsolete) && err == nil; i++ {
 		err = d.fs.Remove(d.fs.PathJoin(d.dir, walFiles.name(obsolete[i])))

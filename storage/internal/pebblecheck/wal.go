@@ -49,14 +49,14 @@ func (d *Database) checkWALs() error {
 // checkWALsExist checks that the oldest and the newest WAL exist. A missing WAL between them shows as a gap in the sequence
 // numbers.
 //
-// The MANIFEST's oldestWAL does not always have a file. All files take their numbers from one counter. While pebble opens a
-// database, it sets oldestWAL to a number without a file. It then creates a MANIFEST, a WAL and an OPTIONS file, in this order.
-// Each later value of oldestWAL has a file.
+// The MANIFEST stores the number of the oldest WAL (oldestWAL), but that number does not always have a file. All files take their
+// numbers from one counter. While pebble opens a database, it sets oldestWAL to a number without a file. It then creates a
+// MANIFEST, a WAL and an OPTIONS file, in this order. Each later value of oldestWAL has a file.
 //
-// So oldestWAL must have a file if its number is higher than the MANIFEST's. That test is not enough, because pebble also
-// replaces a MANIFEST that is too large, and the new one gets a higher number. So oldestWAL must also have a file if its number
-// is higher than the OPTIONS file's. This second test applies only if the file that NoteWAL writes proves that pebble had
-// finished opening.
+// So oldestWAL must have a file in two cases. In the first, oldestWAL is higher than the number of the MANIFEST. But pebble also
+// replaces a MANIFEST that is too large, and the new MANIFEST gets a higher number. So there is a second case: oldestWAL is
+// higher than the number of the OPTIONS file. This case applies only if pebble had finished opening, which a file from NoteWAL
+// proves.
 func (d *Database) checkWALsExist(live []uint64, synced syncedEnd) error {
 	m, created := d.manifest, noteFiles.numbers(d.names)
 	if m.oldestWAL > m.number || optionsFiles.newest(d.names) < m.oldestWAL && m.oldestWAL <= noteFiles.newest(d.names) {
@@ -88,7 +88,7 @@ func (f *recordFile) hasTrailer() bool {
 func (f *recordFile) mayBeTorn() bool {
 	previous, distinct := f.syncOffset, 0
 	for c := range f.laterChunks() {
-		if c.header == plainWALHeader { // the first WAL has no sync offsets, but it is never a recycled file
+		if c.header == plainWALHeader { // only a database's first WAL has this header; it lacks sync offsets, but is never a recycled file
 			return c.at == f.end || f.hasUnwrittenSector(c.at)
 		}
 		if c.syncOffset < previous || c.syncOffset > uint64(c.at) {
@@ -98,10 +98,11 @@ func (f *recordFile) mayBeTorn() bool {
 			previous = c.syncOffset
 			distinct++
 		}
-		// The bad chunk is damaged, and not merely torn, if a later chunk proves that it was synced. A sync offset beyond the bad
-		// chunk proves that. But sync offsets are too low unless WrapWAL has corrected them. So also count how often the value
-		// changes, because each change shows a sync. The first sync may have begun before the bad chunk was written. The second
-		// began afterwards, so it has covered the bad chunk.
+		// The bad chunk is damaged, and not merely torn, if a later chunk proves that the bad chunk was synced. There are two
+		// proofs. One is a sync offset beyond the start of the bad chunk. But sync offsets are too low unless WrapWAL has
+		// corrected them. So the other proof is a sync offset that changes twice in the later chunks, because each change shows a
+		// sync. The first of these syncs may have begun before the bad chunk was written. The second began afterwards, so it has
+		// covered the bad chunk.
 		if c.syncOffset > uint64(f.end) || distinct > 2 {
 			return false
 		}
@@ -109,8 +110,8 @@ func (f *recordFile) mayBeTorn() bool {
 	return true
 }
 
-// hasUnwrittenSector reports whether a disk sector between the bad chunk and the offset to contains only zeros. In the first
-// sector, only the bytes from the bad chunk on count.
+// hasUnwrittenSector reports whether a disk sector in the byte range [f.end, to) contains only zeros. The bad chunk begins at
+// f.end. In the first sector, the bytes before f.end are ignored.
 func (f *recordFile) hasUnwrittenSector(to int) bool {
 	for at := f.end; at < to; {
 		end := min(at-at%sectorSize+sectorSize, len(f.data))

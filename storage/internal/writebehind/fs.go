@@ -16,7 +16,7 @@ type Options struct {
 	// IsNeeded reports whether changes must still be queued. It is called when the queue is empty. Once it has returned false,
 	// all later changes go straight to the disk.
 	IsNeeded func() bool
-	// Failed gets the error of a queued change, before pebble can see it.
+	// Failed is called when a queued change fails, before pebble can see the error.
 	Failed func(error)
 	// Direct is the write category whose new files bypass the queue. The code that writes such files handles a full disk itself.
 	Direct vfs.DiskWriteCategory
@@ -125,7 +125,7 @@ func (fs *FS) Stat(name string) (vfs.FileInfo, error) {
 	return fs.FS.Stat(name)
 }
 
-// table is the content of a new table. Pebble reads a table only after it has closed it.
+// table is the content of a new sstable. Pebble does not read an sstable until it has written and closed the file.
 type table struct{ data []byte }
 
 func (t *table) open() vfs.File { return vfs.NewMemFile(t.data) }
@@ -135,7 +135,7 @@ type file struct {
 	vfs.File // answers the calls that change nothing
 	fs       *FS
 	name     string
-	onDisk   vfs.File // set by the first queued change, so only queued changes may use it
+	onDisk   vfs.File // the real file; the first queued change sets this field, so only queued changes may use it
 	table    *table   // nil for other files
 }
 
@@ -155,7 +155,7 @@ func (f *file) Write(p []byte) (int, error) {
 
 func (f *file) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
 
-// Preallocate does nothing, because space is short.
+// Preallocate does nothing, because the disk may be full while changes are queued.
 func (f *file) Preallocate(_, _ int64) error { return nil }
 
 // SyncTo does nothing, which is allowed because it does not promise durability.

@@ -56,8 +56,8 @@ func (q *queue) add(c change) (isQueued bool, err error) {
 	return true, nil
 }
 
-// drain runs the queued changes in order, until one fails. The failed change stays in the queue. So hasEnded is never set after a
-// failure, and later changes cannot bypass the queue.
+// drain runs the queued changes in order, until one fails. The failed change stays in the queue, so the queue never becomes
+// empty. That keeps hasEnded false, so that later changes cannot bypass the queue.
 func (q *queue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
