@@ -284,8 +284,8 @@ func (d *Disk) Reclaim(reclaim func() error) error {
 	return reclaim()
 }
 
-// PaceDeletion delays a deletion by up to a second while space is scarce and Reclaim is running. A deletion first uses space, and
-// frees space only when Reclaim runs. So deletions must not outpace Reclaim. The Disk may be nil.
+// PaceDeletion delays a deletion by up to a second while space is scarce and Reclaim is running. A deletion uses space before it
+// frees any, so deletions must not outpace Reclaim. The Disk may be nil.
 func (d *Disk) PaceDeletion() {
 	for range 50 {
 		if d.Usage().Level < Scarce || !d.isReclaiming.Load() {

@@ -40,7 +40,7 @@ type Group struct {
 	now          int64   // the time just after the computation read the end offsets
 	slowest      slowest // the partition that is most likely stuck
 	quiet        int64   // the number of late partitions whose offset does not move
-	stillSince   int64   // the offset in slowest has not moved since this time; the time restarts when an empty group gets members
+	stillSince   int64   // the offset in slowest has not moved since this time; the time restarts when the group becomes empty or gets its first member
 	triedSince   int64   // for diagnosis.Partition.TriedSince; 0: none
 	waitingSince int64   // the earliest time at which an unread record can have arrived, whatever its timestamp says; 0: unknown
 	lostSince    int64   // when a computation first found lost records, or sinceUnknown; 0: there are none

@@ -24,8 +24,8 @@ const (
 	Rebalanced
 	// CommitRefused is a transactional commit that the group has refused.
 	CommitRefused
-	// Committed is a commit that is unusual but moves no offset back. Habit decides which commits are unusual. The kind is for
-	// storage: code that reads the history classifies the event, and shows it under another kind.
+	// Committed is a commit that is unusual but moves no offset back. Habit decides which commits are unusual. The kind is only
+	// for storage: restore.Judge either gives the event another kind, or leaves the event out.
 	Committed
 	// Restored marks the end of a period that the history has lost, because the log was restored or recovered.
 	Restored

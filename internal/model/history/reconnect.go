@@ -27,7 +27,7 @@ func (h Habit) IsOf(c Committer) bool {
 // HasCommitter reports whether the last committer is known.
 func (h Habit) HasCommitter() bool { return h.client != 0 }
 
-// Presume records c as the client that last committed the partition's offset, unless h already knows that client.
+// Presume records c as the client that last committed the partition's offset. It does nothing if h already has a committer.
 func (h *Habit) Presume(c Committer) {
 	if !h.HasCommitter() {
 		h.setCommitter(c)

@@ -12,7 +12,7 @@ type Begin struct {
 	LastCommit time.Time
 }
 
-// Guard is a request about a group that the broker owns. It says whether kcoord checks that the group's transactional commits
+// Guard is a request about a group that the broker owns. It turns on or off kcoord's check that the group's transactional commits
 // name a member. The response is a group.Done.
 type Guard struct {
 	Group string

@@ -89,8 +89,8 @@ type Facts struct {
 	OffsetRetention Retention
 
 	Past Past
-	// IsPastUnread means that the field Past is incomplete. The group's history has recent resets or rebalances that kcoord has
-	// not read yet.
+	// IsPastUnread means that the field Past may be incomplete. The group's history may have recent resets or rebalances that
+	// kcoord has not read yet.
 	IsPastUnread bool
 }
 
