@@ -111,7 +111,8 @@ func (h *producerChange) answer(r Pass, isUnused bool) Passage {
 
 // answerCurrent answers a request from f.Producer, the last producer before the transactional id moved between kcoord and the
 // broker. The response either contains the new producer id (the argument next), or has an error that makes the producer ask for a
-// new id. The exception is a commit in transaction version 1, which succeeds if it is a retry.
+// new id. Two requests succeed instead: a retried commit in transaction version 1, and AddOffsetsToTxn version 0 (see
+// mustInitialise).
 func (f Former) answerCurrent(r Pass, next Producer) Passage {
 	isV2 := r.Version >= 2
 	switch {
