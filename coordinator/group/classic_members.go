@@ -103,7 +103,7 @@ func (m *Machine) join(tok machine.Token, e *entry, r Join, out *output) {
 		out.Reply(tok, classic.JoinError(unknownMemberID, r.MemberID))
 	default:
 		m.deleteMembers(e, out)
-		e.members = &classicMembers{classic.New(e.id, m.now), &m.step} // the group counts as empty from now on, so that its old offsets do not expire during the join
+		e.members = &classicMembers{classic.New(e.id, m.now), &m.step} // the group counts as having just become empty, so that its old offsets do not expire during the join
 		m.resize(e, m.hard.Group(e.id))
 		e.members.Join(tok, r, out)
 		// Write the new group, even if its first member was refused. Its members are written later, with the first

@@ -23,7 +23,7 @@ type entry struct {
 	protocolType string // the protocol type that List returns while the group is not in memory
 	kind         groupKind
 
-	reported      change // the most urgent kind of offset change that Machine.report has passed on since the latest Copy request
+	reported      change // the most urgent kind of change that Machine.report has passed on since the latest Copy request
 	isUnsampled   bool   // the group is in Machine.unsampled
 	wasLoaded     bool   // the group has been loaded since the shard opened
 	hadPending    bool   // the group had pending offsets when the shard opened

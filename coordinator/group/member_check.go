@@ -262,8 +262,8 @@ func (m *Machine) causeOf(id string, legacy LegacyCommit) membercheck.Cause {
 	return membercheck.NotRestarted
 }
 
-// noteAccepted is called for an accepted commit. If a stale member's commits were refused for one of the same partitions,
-// Machine.checked forgets those refusals.
+// noteAccepted is called for an accepted commit. Machine.checked remembers one partition of a group's refused commits from stale
+// members. If the accepted commit includes that partition, Machine.checked forgets those refusals.
 func (m *Machine) noteAccepted(e *entry, recs []state.Record) {
 	for i := 0; i < len(recs) && m.checked.Has(e.id); i++ {
 		m.checked.NoteAccepted(e.id, entity.PartitionOf(recs[i].Topic, recs[i].Partition))

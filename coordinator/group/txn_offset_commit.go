@@ -137,7 +137,7 @@ var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
-			code = unknownMemberID // the member lost its id when the group moved to the broker, not to a duplicate instance; UNKNOWN_MEMBER_ID is not fatal for clients
+			code = unknownMemberID // kcoord removed the member to give the group back to the broker, so there is no duplicate instance; UNKNOWN_MEMBER_ID is not fatal for clients
 		}
 		return code, LegacyNot
 	}

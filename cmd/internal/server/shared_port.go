@@ -28,8 +28,8 @@ type sharedPort struct {
 	*account.SharedPort
 	latest atomic.Pointer[account.Finding] // nil until the first inspection
 
-	// cleared is the broker's socket on loopback. It is set once clearPort has checked the broker's settings, and allows kcoord
-	// to open the broker's former port to clients. A restarted broker has a new socket, which needs a new check.
+	// cleared is the broker's socket on loopback. It is set once clearPort has found that kcoord may open the broker's former
+	// port to clients. A restarted broker has a new socket, which needs a new check.
 	cleared atomic.Pointer[localuser.Socket]
 
 	// Only inspect uses these fields.
