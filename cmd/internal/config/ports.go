@@ -177,8 +177,8 @@ func (c *Config) checkPorts() error {
 	return nil
 }
 
-// reservedIDs is the number of ports that kcoord reserves for an entry *=HOST:PORT, which gives each broker PORT plus its node
-// id. A broker with a higher id gets its port only if nothing else uses that port.
+// reservedIDs is the number of node ids, starting with 0, for which kcoord reserves the ports of an entry *=HOST:PORT. Such an
+// entry gives each broker PORT plus its node id. A broker with a higher id gets its port only if nothing else uses that port.
 const reservedIDs = 100
 
 // namedAddress is an address with the setting or broker that uses it.

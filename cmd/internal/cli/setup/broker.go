@@ -219,8 +219,8 @@ func (b *broker) givePort(wanted, step int) int {
 	return wanted
 }
 
-// loopbackPorts is the first port that init tries for the broker's listeners on loopback. It is below Linux's ephemeral port
-// range, so that an outgoing connection cannot take the broker's port while the broker is stopped.
+// loopbackPorts is the start of the range from which init chooses ports for the broker's listeners on loopback. It is below
+// Linux's ephemeral port range, so that an outgoing connection cannot take the broker's port while the broker is stopped.
 const loopbackPorts = 19000
 
 func (b *broker) readListener(e endpoint, canonicalName string) listener {

@@ -16,9 +16,9 @@ type SharedPort struct {
 	upstream string
 	user     localuser.User
 
-	// These fields hold the socket that Inspect has last probed, and the result. Inspect does not probe that socket again,
-	// because the broker logs an error for each probe with the wrong protocol. The result stays valid, because a socket never
-	// changes its protocol.
+	// These fields hold the socket that Inspect has last probed, and the result. Only Inspect uses them. It does not probe that
+	// socket again, because the broker logs an error for each probe with the wrong protocol. The result stays valid, because a
+	// socket never changes its protocol.
 	probed  localuser.Socket
 	mistake error
 }

@@ -65,7 +65,7 @@ func (s *Service) Do(ctx context.Context, c features.Call) (refusal string, err 
 }
 
 // LatestRefusal returns the obstacles to the latest change of features that this node has checked since it became the
-// coordinator. It returns nil if there were no obstacles, or if this node has checked no change.
+// coordinator. It returns nil if no obstacle named a group or transactional id, or if this node has checked no change.
 func (s *Service) LatestRefusal() *features.Refusal {
 	if guard := s.guard.Load(); guard != nil {
 		return guard.refused.Load()
