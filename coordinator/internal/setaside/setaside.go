@@ -29,7 +29,7 @@ type Topic struct {
 	ID   [16]byte
 }
 
-// LabelPrefix begins the label of each record that holds set-aside offsets.
+// LabelPrefix begins the label of each private record (see package ownership) that holds set-aside offsets.
 const LabelPrefix = "setaside."
 
 // Label returns the label of the record that holds a group's set-aside offsets of this topic.

@@ -315,7 +315,7 @@ func (m *Txns) checkGiveBack(ctx context.Context, id string, f txnFacts, keepsPr
 	case features.Level(resp, feature) > 0:
 	case notes.UsesVersion2:
 		return errors.New("its producer uses transaction version 2, which the broker cannot store: upgrade the broker's transaction.version, or restart the producer")
-	case offersVersion2: // a broker without transaction version 2 needs no check: it cannot accept the requests that would block the id
+	case offersVersion2: // a broker that is too old to offer version 2 is safe: it cannot accept the requests that would block the id
 		return errors.New("its producer may use transaction version 2, which the broker cannot store: " +
 			"upgrade the broker's transaction.version, or give the id back without --now and restart the producer")
 	}

@@ -19,8 +19,8 @@ type InDoubt struct {
 	TransactionalID string // empty if the log lacks the producer id
 	Producer        txn.Producer
 	Topics          txn.Topics
-	// MayBeCommit is true if there is a sign that the transaction was committed. Either the restored log had a commit for one of
-	// the partitions in Topics, or a partition outside Topics may already have received the transaction's marker.
+	// MayBeCommit is true if the transaction may have been committed. Either the restored log had a commit for one of the
+	// partitions in Topics, or another partition may already have received the transaction's marker.
 	MayBeCommit bool
 }
 
