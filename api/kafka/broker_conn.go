@@ -212,7 +212,7 @@ func (c *conn) pauseProducer() {
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {
 		return
 	}
-	const step = 2 * time.Second // long enough for kcoord's next metadata refresh to notice that the broker is down
+	const step = 2 * time.Second // longer than the default interval of kcoord's metadata refresh, which notices that the broker is down
 	for range maxProducePause / step {
 		select {
 		case <-c.srv.stop:

@@ -201,8 +201,8 @@ func (t *Tracker) takeNews(m *term) {
 	}
 }
 
-// listStored enqueues the groups whose history may have a recent accident from before this node started. An earlier process or
-// leader has written those events.
+// listStored enqueues the groups whose history may have a recent accident from before this node started or became the leader. An
+// earlier process or leader has written those events.
 func (t *Tracker) listStored(ctx context.Context, m *term) error {
 	if m.isListed {
 		return nil

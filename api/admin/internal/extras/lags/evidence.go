@@ -25,7 +25,7 @@ type suspects struct {
 	silent []silentGroup
 
 	hasMembersAtBroker bool              // a group of the broker has members, so it may be rebalancing
-	hasIdleAtBroker    bool              // one of the broker's groups is behind and has no members, so its offsets may expire
+	hasIdleAtBroker    bool              // one of the broker's groups is late and has no members, so its offsets may expire
 	mirrorProblems     map[string]string // by group, why its offsets cannot be copied to the broker; see lastingProblem
 }
 
