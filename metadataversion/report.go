@@ -31,7 +31,7 @@ type Plan struct {
 	// of From, but not that of To.
 	Between []Version
 	// Via is the earliest release of Kafka after To.Release that has KIP-915, and so skips unknown record types and tagged
-	// fields. Via is zero if To.Release itself has KIP-915.
+	// fields. Via is zero if To.Release itself has KIP-915, or if the plan does not lower the metadata version.
 	Via Release
 
 	Records, Rewritten, Deleted int64
@@ -180,7 +180,8 @@ func (p *Plan) NameConsumerGroups(limit int) string {
 }
 
 // Steps says what the operator must do before the brokers are downgraded to a release without KIP-915, which cannot skip unknown
-// record types and tagged fields. It returns nil if the target release has KIP-915.
+// record types and tagged fields. It returns nil if the target release has KIP-915, or if the plan does not lower the metadata
+// version.
 func (p *Plan) Steps() []string {
 	if p.Via == (Release{}) {
 		return nil

@@ -116,8 +116,8 @@ type Log interface {
 	// Append adds records as one atomic step: after a crash, either all or none of them exist. The log does not keep
 	// recs or their bytes.
 	Append(recs []Record) error
-	// Current reports whether this node is certain that it still leads its quorum. Without a quorum, the result is always true.
-	// If the result is true, state that the caller read before the call is not stale.
+	// Current reports whether this node is certain that it still leads its quorum. The result is always true if the node does not
+	// belong to a quorum. If the result is true, state that the caller read before the call is not stale.
 	Current() bool
 	// Confirm asks the quorum whether this node is still its leader. If it is, the backend calls the function confirmed.
 	// Otherwise the backend passes an error to the function named durable that Backend.Open received. Confirmations arrive in

@@ -26,9 +26,9 @@ type Store struct {
 	// Fold copies records from the shard's log to its key table, which holds the latest record of each key. Fold is nil if the
 	// backend has no key table.
 	Fold func(storage.ShardID)
-	// Clean compacts the durable part of a shard's log, as if the current time were now. It keeps the records of open
-	// transactions, and the latest record of each key. It also keeps a control record if that committed the latest record of a
-	// key. It removes tombstones older than Retention. A crash may undo the compaction.
+	// Clean compacts the durable part of a shard's log, as if the current time were now. It keeps the records that are still
+	// pending in open transactions, and the latest record of each key. It also keeps a control record if that committed the
+	// latest record of a key. It removes tombstones older than Retention. A crash may undo the compaction.
 	Clean func(shard storage.ShardID, now time.Time)
 	// Reopen closes the backend and opens it again with the same data. It is nil if the backend loses its data when it
 	// is closed.

@@ -21,8 +21,8 @@ const (
 type Attendance struct {
 	// IsGone means that the member has not answered a leader for GoneAfter.
 	IsGone bool `json:"gone,omitempty"`
-	// IsRemoved marks an observer that was removed from the voters, or whose node has returned with a new disk. It is not
-	// reported as missing if it stops answering.
+	// IsRemoved marks an observer that was removed (see RemoveVoter and Remove), or whose node has returned with a new disk. Such
+	// an observer is not reported as missing if it stops answering.
 	IsRemoved bool `json:"removed,omitempty"`
 }
 

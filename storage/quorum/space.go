@@ -32,8 +32,8 @@ func (r *Replica) lacksSpace(l *leadership, space diskspace.Level) bool {
 
 // hasRoomForEntries reports whether this follower has the disk space to store new entries. The follower keeps most of its
 // reserved disk space free as long as the other nodes can commit without this follower. Once the leader refuses offset commits
-// for lack of space, the follower uses the rest of the reserve too. At that point the leader writes few entries, and they include
-// the deletions that free space.
+// for lack of space, the follower uses more of the reserve, until its disk reaches the level Exhausted. The leader then writes
+// few entries, and they include the deletions that free space.
 func (r *Replica) hasRoomForEntries() bool {
 	own := r.o.Space.Usage().Level
 	return own < diskspace.Scarce || own < diskspace.Exhausted && r.following.space >= diskspace.Full
