@@ -46,7 +46,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), start)
 	b.topics.refreshTook = time.Since(start.at)
-	if b.gateway() && !b.hasCompared { // compare with a second broker once, so that the first published topics do not come from a lagging broker
+	if b.gateway() && !b.hasCompared { // compare with a second broker once, so that the first catalog of topics does not come from a lagging broker
 		b.hasCompared = true
 		if b.moveToBetter(ctx, l, nil, nil, &unknownTopics{}) {
 			return b.refresh(ctx, l)

@@ -171,7 +171,7 @@ func offsetCommitResponse(c *call.Call, resp group.Response, err error) kmsg.Res
 	}
 	for i := range out.Topics {
 		t := &out.Topics[i]
-		if k.Version >= 10 && t.Topic != "" { // a topic without a name comes from the broker's response, and already has its id
+		if k.Version >= 10 && t.Topic != "" { // a topic without a name already has its id
 			t.TopicID = k.requestedTopicID(i, t.Topic)
 		}
 		for j := range t.Partitions {
