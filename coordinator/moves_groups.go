@@ -48,12 +48,13 @@ type MoveOptions struct {
 	Now bool
 }
 
-// Move moves groups or transactional ids between kcoord and the broker. Calls of report do not overlap. Unless Move fails, each
-// group or id gets a final report. If ctx ends, no further move begins, but the moves that are already in the log continue.
+// Move moves groups or transactional ids between kcoord and the broker. It never calls the callback `report` concurrently. Unless
+// Move fails, the callback receives a final status for each group or id. If ctx ends, no further move begins, but the moves that
+// are already in the log continue.
 //
-// A transactional id moves with the next response that gives its producer a producer id, so the producer gets no error. If that
-// takes more than a few seconds, the status is MoveWaiting. The move then stays pending until such a response is due, or until a
-// move in the opposite direction cancels it.
+// Unless o.Now is set, a transactional id moves only when its producer is next due to receive a producer id, so that the producer
+// gets no error. If that does not happen within a few seconds, Move reports the status MoveWaiting. The move then stays pending
+// until the producer is due to receive a producer id, or until a move in the opposite direction cancels it.
 func (n *Node) Move(ctx context.Context, names []string, o MoveOptions, report func(MoveReport)) error {
 	if o.Kind == entity.Txn {
 		return n.txnOwners.mover.Move(ctx, names, moves.TxnCommand{To: o.To, DryRun: o.DryRun, Now: o.Now}, report)

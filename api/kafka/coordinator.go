@@ -31,8 +31,8 @@ type Coordinator interface {
 	EachGroup(req group.Request, reply func([]group.Response, error))
 	// Has is a quick hint that kcoord owns a group or transactional id. It does not wait. If it returns false, ask Owners.
 	Has(name entity.Name) bool
-	// Owners says for each question whether kcoord or the broker owns the group or transactional id. It may wait for the broker,
-	// or for a change of the owner.
+	// Owners looks up whether kcoord or the broker owns the group or transactional id that each Question names. The call may
+	// block until the broker has responded, or until a move between kcoord and the broker has finished.
 	Owners(ctx context.Context, questions []ownership.Question) []ownership.Answer
 	// Cluster returns a client that sends requests to the brokers with kcoord's account. It returns nil if the coordinator was
 	// configured without such a client, in which case kcoord owns all groups and transactional ids.

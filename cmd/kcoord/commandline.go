@@ -136,9 +136,9 @@ func (l commandLine) groupFlags() (ids []string) {
 	return ids
 }
 
-// checkOneGroup fails if `offsets undo` or `offsets restore` has several --group flags. It does not convert the flags to a
-// pattern, because that would change the meaning. An undo with a pattern reverses one command, and not the latest change of each
-// group.
+// checkOneGroup fails if `offsets undo` or `offsets restore` has several --group flags. Some other commands join such flags into
+// one --pattern, but here that would change the meaning: `offsets undo --pattern` reverses a single earlier command, whereas
+// `offsets undo --group` reverses the latest change of that group.
 func (l commandLine) checkOneGroup() error {
 	ids := l.groupFlags()
 	if len(ids) < 2 || l.command.Path() != "offsets undo" && l.command.Path() != "offsets restore" {

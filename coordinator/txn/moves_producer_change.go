@@ -43,8 +43,8 @@ type producerChange struct {
 	IsUsed     bool      `json:"isUsed"`   // the broker has accepted a request from the producer Next, or a later one
 	At         time.Time `json:"at"`
 
-	// The following fields are also needed while the broker owns the transactional id. They cannot have records of their own: if
-	// kcoord stored any other record about the id, it would count as the id's owner.
+	// kcoord needs the following fields even while the broker owns the transactional id. They must be stored in this record,
+	// because kcoord considers itself the owner of an id as soon as it has any other record about that id.
 	IsTold   bool            `json:"isTold,omitempty"` // kcoord has sent Next to the producer in a response
 	WaitsFor ownership.Owner `json:"waitsFor,omitempty"`
 	Init     SentInit        `json:"init,omitzero"`

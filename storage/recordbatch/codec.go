@@ -110,9 +110,9 @@ func (c *codecs) decodeZstd(data []byte, limit int) (err error) {
 			return err
 		}
 	}
-	// The library may report a block as damaged when the buffer is merely too small. So the buffer gets spare space for two
-	// blocks beyond size. Then such a false error occurs only if the output is already longer than size, and the loop can
-	// recognize it.
+	// The zstd decoder may report a block as damaged when the buffer is merely too small. To tell the two cases apart, the loop
+	// allocates `size` bytes plus room for two blocks. The buffer can then run out only after the output has exceeded `size`
+	// bytes, so the loop treats an error at that point as a lack of space.
 	const spare = 2 * 128 << 10
 	for size := max(cap(c.plain)-spare, 4*len(data), 256<<10); ; size *= 4 {
 		size = min(size, limit)

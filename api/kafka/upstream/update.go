@@ -180,7 +180,9 @@ func (t *Topics) setDown(now time.Time, err error) (isNew bool) {
 	if now.Sub(t.refreshed) > t.b.o.MaxAge {
 		t.stale = true
 	}
-	t.changes.endDoubts() // the refresh has failed, so trust the cached topics again, even changed ones, until they are older than MaxAge
+	// Lookups distrust a cached topic that a client has changed, and rely on a refresh to update it. The refresh has failed, so
+	// let them use all cached topics again, until the cache is older than MaxAge.
+	t.changes.endDoubts()
 	isNew = t.down == nil || errors.Is(err, ErrOtherCluster) && !errors.Is(t.down, ErrOtherCluster) ||
 		isLoginError(err) && !isLoginError(t.down)
 	t.down = err

@@ -67,8 +67,9 @@ func parseLegacyGroups(c *Config, s string) error {
 	return nil
 }
 
-// unescapeGroup returns the group id from which membercheck.Escape has made the entry name, if there is one. kcoord suggests such
-// entries to the operator. They may look like patterns, but must count as exact group ids, which take precedence over patterns.
+// unescapeGroup reverses membercheck.Escape. If Escape(id) == name for some group id, it returns that id and true. kcoord
+// suggests escaped ids to the operator as entries for transaction.offset.commit.legacy.groups. Such an entry may look like a
+// pattern, but must count as an exact group id, so that it takes precedence over patterns.
 func unescapeGroup(name string) (id string, isEscaped bool) {
 	if topicregex.Check(name) != nil { // check the size first, because package regexp would compile far larger patterns than kcoord allows
 		return "", false

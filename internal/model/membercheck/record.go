@@ -44,8 +44,9 @@ type Record struct {
 	IsPreceded bool `json:"preceded,omitempty"`
 	// HasPlainCommit means that a client has advanced an offset outside a transaction after a refusal, as an auto-commit does.
 	HasPlainCommit bool `json:"plainCommit,omitempty"`
-	// Passed is the first time that a commit moved one of the group's offsets beyond Partition.WayBack, the offset from before
-	// the refusals.
+	// Passed is the time when kcoord first set Partition.IsPassed for any of the group's partitions, or 0. kcoord sets that flag
+	// when the committed offset may have skipped unprocessed records, typically because a commit has moved it beyond
+	// Partition.WayBack, the offset from before kcoord refused the group's commits.
 	Passed int64 `json:"passed,omitempty"`
 
 	// Hold is set while kcoord withholds the group's offsets from consumers. Records of releases up to 0.7.0 lack it, so use

@@ -86,9 +86,9 @@ func (in *Inspector) ListAtBroker(ctx context.Context, f GroupFilter, isForLag b
 		list.Err = in.checkNoHiddenGroups(listCtx, b, all, f.Pattern)
 	}
 	all = slices.DeleteFunc(all, func(g *cluster.Group) bool { return !f.selects(g) })
-	// The watcher, which follows the broker's groups, may be out of date. It may not know yet that kcoord has taken over a group
-	// and deleted it. So use its data only if isForLag is set. Other callers may use the list to move groups between kcoord and
-	// the broker, so they need the exact owners.
+	// The watcher's copy of the broker's groups may be stale: it may still have a group that kcoord has taken over and then
+	// deleted. So use the copy only to report lag (isForLag). Other callers need the exact owner of each group, because they may
+	// use the list to move groups between kcoord and the broker.
 	if isForLag && IsWatching(n) && n.Watcher().Status().Problem == nil {
 		all = list.addWatched(n, all)
 	}

@@ -34,7 +34,8 @@ type stack struct {
 	stop   func()
 }
 
-// Try is like panics.Try, but runs work on another stack. The function may block: the number of stacks in use has no limit.
+// Try is like panics.Try, but runs the callback `work` on a stack borrowed from the pool. The callback may block without delaying
+// other callers, because the pool creates a new stack whenever none is idle.
 func (p *Pool) Try(work func() error) error {
 	s := p.take()
 	if s == nil {

@@ -45,7 +45,7 @@ type Survey struct {
 	skipsFollowers bool
 
 	tolerant      *judge // predicts how the release firstTolerant would handle a record
-	stopsTolerant bool   // even the release firstTolerant could not load one of the records
+	stopsTolerant bool   // a record that the target release cannot load would also stop Kafka 3.4.1 (firstTolerant)
 }
 
 // NewSurvey begins the survey for a rollback.

@@ -34,7 +34,8 @@ func eventsRequest(more ...history.Class) *adminpb.ListGroupEventsRequest {
 	return &adminpb.ListGroupEventsRequest{Kinds: history.KindNames(append(more, history.OffsetChanges, history.Moves, history.LostTimes)...)}
 }
 
-// list prints the selected events as data, or with the function show.
+// list fetches the events that req and the flags select. It prints them as JSON or YAML if the user has asked for that format.
+// Otherwise it passes them to the callback `show`, which prints them as text.
 func (f *eventFlags) list(ctx context.Context, a *cli.AdminFlags, req *adminpb.ListGroupEventsRequest, show func([]*adminpb.GroupEvent) error) error {
 	var err error
 	if req.SinceMs, req.UntilMs, err = parseRange(f.Since, f.Until, f.Limit); err != nil {

@@ -49,8 +49,9 @@ func (m *Mirror) run(ctx context.Context, groups []string, p purpose, from sourc
 	return all
 }
 
-// locate looks up which broker coordinates the group of each round, and returns the rounds by that broker's node id. A round is
-// one attempt to copy a group's offsets. The result rest contains the rounds that need no broker, or whose lookup has failed.
+// locate splits rounds by the broker that coordinates their group. A round is one attempt to copy one group's offsets. The map
+// `byNode` has the rounds under that broker's node id. The slice `rest` has the rounds that need no broker, and those whose
+// FindCoordinator request has failed.
 func locate(ctx context.Context, brokers Brokers, all []*round) (byNode map[int32][]*round, rest []*round) {
 	var asking []*round
 	var ids []string

@@ -127,8 +127,9 @@ func (w *Owners) resumeAll() (hasMoves bool, err error) {
 	return hasMoves, err
 }
 
-// resume continues the unfinished changes of owner for some groups or transactional ids. The capacity of the given channel limits
-// how many run at once. A change frees its slot in the channel as soon as it is in any phase other than ownership.Restored.
+// resume restarts the unfinished moves of the named groups or transactional ids. The channel `slots` is a semaphore that limits
+// how many of these moves are in the phase ownership.Restored at once. Each move takes a slot before it starts, and frees the
+// slot as soon as it reports any other phase, or ends.
 func (w *Owners) resume(names []entity.Name, slots chan struct{}) {
 	for _, name := range names {
 		select {

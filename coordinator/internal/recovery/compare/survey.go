@@ -32,8 +32,9 @@ func (c *Comparison) compare(ctx context.Context) error {
 		}
 		cases, _ = c.casesOf(logged, survey)
 	}
-	// A marker with a coordinator epoch above kcoord's proves a restore, and raising kcoord's epoch destroys this proof. So raise
-	// the epoch only after the producers are retired. Otherwise a crash in between could hide the restore.
+	// If a broker has a marker with a higher coordinator epoch than kcoord's, kcoord's log must have been restored. ExceedEpoch
+	// raises kcoord's epoch and so destroys this evidence. It must therefore run after RetireProducers, which records the
+	// restore. In the opposite order, a crash between the two calls could leave the restore undetected.
 	if err := c.o.Markers.ExceedEpoch(latestCoordinatorEpoch(logged, survey)); err != nil {
 		return err
 	}

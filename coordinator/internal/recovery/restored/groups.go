@@ -191,8 +191,9 @@ func (c *Comparer) setOffsets(name entity.Name, changes []group.OffsetChange) er
 	return nil
 }
 
-// changesTo returns the changes that set a group's offsets to the given ones. Each change expects the partition's current offset
-// to be the one in own.
+// changesTo returns one OffsetChange for each element of `offsets`, which holds the new values. The sorted list `own` holds the
+// offsets that kcoord has for the group now. Each change's field Expected is the partition's offset in that list, or -1 if the
+// list lacks the partition.
 func changesTo(offsets, own []cluster.Offset) []group.OffsetChange {
 	changes := make([]group.OffsetChange, len(offsets))
 	for i, o := range offsets {

@@ -70,8 +70,9 @@ type Facts struct {
 	// MinutesOfSlowestPartition is the longest catch-up time among the late partitions. Each partition's time is estimated from
 	// that partition's own trend. The value may be infinite.
 	MinutesOfSlowestPartition float64
-	// TrendPause tells how much of Trend may come from the timing of commits, because the lag always grows between two commits.
-	// It is (pause now - pause at TrendSince) / (now - TrendSince). A pause is the time since the group's latest commit.
+	// TrendPause corrects Trend for the timing of commits. Even a group that keeps up builds lag between two commits, so timing
+	// alone can add about TrendPause * Arriving to Trend. With pause(t) as the time that had passed at t since the group's latest
+	// commit, TrendPause is (pause(now) - pause(TrendSince)) / (now - TrendSince).
 	TrendPause float64
 
 	// MayHaveMoved means that the facts may be out of date: a second read of the group has not confirmed that Slowest still has

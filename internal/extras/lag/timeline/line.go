@@ -226,8 +226,10 @@ func (l *Line) add(k knot) {
 	}
 }
 
-// inherit copies the known timestamps from an earlier Line, unless the topic was created again. After a change of the leader, it
-// copies only the facts about deleted offsets, because the new leader may have truncated the log and written other records.
+// inherit copies the known timestamps from `old`, an earlier Line of the same partition. It copies nothing if the topic was
+// recreated or the log's start offset has decreased. If the leader has changed or the log's end offset has decreased, the log may
+// have been truncated and may now have other records at the same offsets. In that case inherit drops the records' timestamps, but
+// still remembers which offsets were deleted before a group read them.
 func (l *Line) inherit(old *Line) {
 	if old == nil || old.log.TopicID != l.log.TopicID || old.log.Start > l.log.Start {
 		return

@@ -49,9 +49,9 @@ func (s *Service) StartJudge(ctx context.Context) func() Judge {
 	}
 }
 
-// Verdict returns the lag of a group and the facts for its findings. It prefers j.Snapshot, which alone has the facts for all
-// findings. It does not take the lag from j.Snapshot while the group moves between kcoord and the broker, because the snapshot
-// may then lack some of the group's offsets.
+// Verdict returns a group's lag and the facts needed to diagnose the group's problems. It takes both from j.Snapshot if possible,
+// because no other source has all the facts. While the group is moving between kcoord and the broker, Verdict ignores the lag in
+// j.Snapshot, because the snapshot may lack some of the group's offsets.
 func (j Judge) Verdict(l *inspect.Listed) (v Verdict) {
 	if j.Snapshot != nil && l.MovingTo == "" {
 		v.Lag, v.isShared = j.Snapshot.Find(int(coordinator.ShardOf(l.ID, int(j.Node.Partitions()))), l.ID)
