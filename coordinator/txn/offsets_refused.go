@@ -20,7 +20,7 @@ func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
 
 // RefusalNoted is the response to OffsetsRefused.
 type RefusalNoted struct {
-	// Since is the time of the producer's last transactional commit of offsets, or else the time at which the producer started.
+	// Since is the time of the producer's last transaction that committed offsets, or else the time at which the producer started.
 	// The application has not committed any output for input that it consumed after Since. Since is zero if the time is unknown,
 	// for example because the shard opened during the refused transaction.
 	Since time.Time

@@ -137,7 +137,7 @@ func ownKeys() []Key {
 		integer("group.members.max.bytes", 256<<20, 1<<20, math.MaxInt, func(c *Config) *int { return &c.Group.MaxMemberBytes },
 			"The memory for the metadata and assignments of all group members. When it is used up, members that need more get COORDINATOR_NOT_AVAILABLE and retry."),
 		integer("idle.memory.max.bytes", 0, 0, math.MaxInt, func(c *Config) *int { return &c.IdleMemory },
-			"The memory for groups without members and transactional ids without an open transaction. When it is used up, kcoord evicts the least recently used ones, "+
+			"The memory for groups that have no members, and for transactional ids that have no open transaction. When it is used up, kcoord evicts the least recently used ones, "+
 				"and reads them from disk at their next use. 0 means a quarter of the memory that the process may use: the lowest of its cgroup's limit, `GOMEMLIMIT` and the machine's memory. "+
 				"If memory is short, kcoord uses less."),
 		pattern("broker.groups", func(c *Config) **regexp.Regexp { return &c.BrokerGroups },
