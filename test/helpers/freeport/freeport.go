@@ -11,8 +11,9 @@ import (
 	"sync"
 )
 
-// The range is below the one that the kernel uses for outgoing connections.
-const first, count = 10_000, 9_000
+// The range is below the one that the kernel uses for outgoing connections. It begins above 10080, the highest port that browsers
+// refuse to connect to.
+const first, count = 10_100, 8_900
 
 // reservations keeps the garbage collector from closing the UDP sockets.
 var reservations sync.Map
