@@ -35,7 +35,7 @@ type note struct {
 	atTake []cluster.Offset // the broker's offsets when kcoord took the group; kept while forwarded commits may still arrive
 
 	// isBypassed means that a client has committed at the broker directly, and that the operator has not yet chosen between
-	// kcoord's offsets and the broker's. The mirror detects this anew in each attempt to copy the group, so isBypassed and
+	// kcoord's offsets and the broker's. Each attempt to copy the group detects a bypass from scratch, so isBypassed and
 	// atBypass are stored only for a restore from a backup.
 	isBypassed bool
 	atBypass   []cluster.Offset // the broker's offsets when the mirror last found that a client bypasses kcoord

@@ -73,7 +73,7 @@ func (s *session) pollIfDue(ctx context.Context) error {
 // listing is the broker's list of groups.
 type listing struct {
 	groups  []*cluster.Group // the groups to poll
-	taken   []string         // groups that kcoord owns now, but of which the watcher still has a copy
+	taken   []string         // groups that kcoord owns now, and that the watcher still has a copy of
 	isEmpty bool             // the broker has shown no group at all
 	err     error
 }

@@ -42,7 +42,7 @@ type outbox struct {
 	batches     map[int]*historystore.Batch // by shard
 	hasProgress bool                        // the progress has changed
 
-	budget   int              // what is left to spend on samples of old records; see sampleCost
+	budget   int              // the remaining budget for samples of old records; see sampleCost
 	sequence int64            // the sequence number of the next event
 	changes  []history.Change // a buffer for sample
 }

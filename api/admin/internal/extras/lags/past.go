@@ -112,7 +112,7 @@ func (s nodeSource) readerOf(ctx context.Context, g *lag.Group, p *diagnosis.Par
 		c.ID, c.Host = s.node.Watcher().Reader(g.ID, p.Topic, p.Number)
 		return c
 	}
-	if g.Members == 0 { // nobody to find, and a request would load an evicted group into memory
+	if g.Members == 0 { // there is no member to find, and a request would load an evicted group into memory
 		return c
 	}
 	own, err := inspect.Of(s.node).Group(ctx, g.ID, false)
