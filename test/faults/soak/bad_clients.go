@@ -36,7 +36,8 @@ type command struct {
 	For    time.Duration // after this time, the clients stop repeating their faults
 }
 
-// report tells how often each fault has occurred so far. The process sends one after each command.
+// report tells how often each fault has occurred so far. The process answers each command with one, before it starts new
+// faults. A fault that occurs only once in a phase therefore still raises its count in a later report.
 type report struct {
 	Brokers brokers // only in the first report
 	Counts  map[string]int64
@@ -101,12 +102,12 @@ func misbehave(ctx context.Context, in io.Reader, out io.Writer) error {
 			stop()
 			stop = func() {}
 		}
+		if err := reports.Encode(done.report()); err != nil {
+			return err
+		}
 		if o.Addr != "" {
 			phases++
 			stop = (&badRun{command: o, tally: done, number: phases}).start(ctx)
-		}
-		if err := reports.Encode(done.report()); err != nil {
-			return err
 		}
 	}
 }
@@ -270,7 +271,12 @@ func (g *badClients) begin(ctx context.Context, o command) error {
 	if err != nil {
 		return err
 	}
-	only := regexp.MustCompile(o.Only)
+	return g.awaitFaults(ctx, o.Only, before)
+}
+
+// awaitFaults waits until each fault that matches the pattern has occurred since an earlier report.
+func (g *badClients) awaitFaults(ctx context.Context, pattern string, before report) error {
+	only := regexp.MustCompile(pattern)
 	return until(ctx, rawclient.ResponseTimeout, func() error {
 		r, err := g.send(command{Report: true})
 		if err != nil {
@@ -290,12 +296,11 @@ func (g *badClients) stop() error {
 	return g.cmd.Wait()
 }
 
-// pause waits. It returns false if ctx ends first.
+// pause waits. It returns false if ctx has ended.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
-		return false
 	case <-time.After(d):
-		return true
 	}
+	return ctx.Err() == nil
 }

@@ -33,3 +33,23 @@ func TestSoak(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestFaultsAreCountedInTheirPhase uses a fault that each client causes once, as soon as the phase starts.
+func TestFaultsAreCountedInTheirPhase(t *testing.T) {
+	bad, err := startBadClients()
+	rig.Check(t, err)
+	defer func() { rig.Check(t, bad.stop()) }()
+	const name = "sends nothing"
+	var total int64
+	for range 5 {
+		before, err := bad.send(command{Addr: bad.brokers.Server, Only: name})
+		rig.Check(t, err)
+		if before.Counts[name] != total {
+			t.Fatalf("the count is %d at the start of a phase, but was %d after the last one", before.Counts[name], total)
+		}
+		rig.Check(t, bad.awaitFaults(t.Context(), name, before))
+		after, err := bad.send(command{})
+		rig.Check(t, err)
+		total = after.Counts[name]
+	}
+}
