@@ -40,11 +40,10 @@ type HistoryClient interface {
 	// ListDeletedGroups lists the deleted and expired groups that have a history, the latest first.
 	ListDeletedGroups(ctx context.Context, in *ListDeletedGroupsRequest, opts ...grpc.CallOption) (*ListDeletedGroupsResponse, error)
 	// PlanRestore returns the changes that bring a group's offsets back to an earlier state, without making them. Errors:
-	//
-	//	NOT_FOUND            the history has no such state
-	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
-	//	                     UndoCandidates), or the plan may do harm (see "force")
+	//   NOT_FOUND            the history has no such state
+	//   UNAVAILABLE          the broker does not answer
+	//   FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
+	//                        UndoCandidates), or the plan may do harm (see "force")
 	PlanRestore(ctx context.Context, in *PlanRestoreRequest, opts ...grpc.CallOption) (*PlanRestoreResponse, error)
 	// PlanRestores is PlanRestore for many groups. An undo reverses the latest batch that was meant for several groups. If kcoord
 	// cannot tell which batch is meant, it sends the candidates, and then fails with FAILED_PRECONDITION.
@@ -132,11 +131,10 @@ type HistoryServer interface {
 	// ListDeletedGroups lists the deleted and expired groups that have a history, the latest first.
 	ListDeletedGroups(context.Context, *ListDeletedGroupsRequest) (*ListDeletedGroupsResponse, error)
 	// PlanRestore returns the changes that bring a group's offsets back to an earlier state, without making them. Errors:
-	//
-	//	NOT_FOUND            the history has no such state
-	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
-	//	                     UndoCandidates), or the plan may do harm (see "force")
+	//   NOT_FOUND            the history has no such state
+	//   UNAVAILABLE          the broker does not answer
+	//   FAILED_PRECONDITION  the group has members (details: GroupInUse), kcoord cannot tell which change to undo (details:
+	//                        UndoCandidates), or the plan may do harm (see "force")
 	PlanRestore(context.Context, *PlanRestoreRequest) (*PlanRestoreResponse, error)
 	// PlanRestores is PlanRestore for many groups. An undo reverses the latest batch that was meant for several groups. If kcoord
 	// cannot tell which batch is meant, it sends the candidates, and then fails with FAILED_PRECONDITION.

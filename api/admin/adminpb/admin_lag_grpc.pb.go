@@ -35,8 +35,7 @@ type LagsClient interface {
 	SurveyGroups(ctx context.Context, in *SurveyGroupsRequest, opts ...grpc.CallOption) (*SurveyGroupsResponse, error)
 	// ListGroupLag returns the lag of a group over time. It has no points for past times that the group's history does
 	// not cover. Errors:
-	//
-	//	INVALID_ARGUMENT  the range of time is empty
+	//   INVALID_ARGUMENT  the range of time is empty
 	ListGroupLag(ctx context.Context, in *ListGroupLagRequest, opts ...grpc.CallOption) (*ListGroupLagResponse, error)
 }
 
@@ -80,8 +79,7 @@ type LagsServer interface {
 	SurveyGroups(context.Context, *SurveyGroupsRequest) (*SurveyGroupsResponse, error)
 	// ListGroupLag returns the lag of a group over time. It has no points for past times that the group's history does
 	// not cover. Errors:
-	//
-	//	INVALID_ARGUMENT  the range of time is empty
+	//   INVALID_ARGUMENT  the range of time is empty
 	ListGroupLag(context.Context, *ListGroupLagRequest) (*ListGroupLagResponse, error)
 	mustEmbedUnimplementedLagsServer()
 }

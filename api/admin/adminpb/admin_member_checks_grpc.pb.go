@@ -30,8 +30,7 @@ const (
 type MemberChecksClient interface {
 	// ListMemberChecks lists the groups that commit in transactions without naming a member, sorted by id. It knows only
 	// the commits that have passed through kcoord. Errors:
-	//
-	//	FAILED_PRECONDITION  the process is "kcoord watch", which sees no requests
+	//   FAILED_PRECONDITION  the process is "kcoord watch", which sees no requests
 	ListMemberChecks(ctx context.Context, in *ListMemberChecksRequest, opts ...grpc.CallOption) (*ListMemberChecksResponse, error)
 }
 
@@ -61,8 +60,7 @@ func (c *memberChecksClient) ListMemberChecks(ctx context.Context, in *ListMembe
 type MemberChecksServer interface {
 	// ListMemberChecks lists the groups that commit in transactions without naming a member, sorted by id. It knows only
 	// the commits that have passed through kcoord. Errors:
-	//
-	//	FAILED_PRECONDITION  the process is "kcoord watch", which sees no requests
+	//   FAILED_PRECONDITION  the process is "kcoord watch", which sees no requests
 	ListMemberChecks(context.Context, *ListMemberChecksRequest) (*ListMemberChecksResponse, error)
 	mustEmbedUnimplementedMemberChecksServer()
 }

@@ -47,17 +47,15 @@ type TransactionsClient interface {
 	// DescribeTransactions describes transactional ids in the order of the request. "exists" is false for unknown ids.
 	DescribeTransactions(ctx context.Context, in *DescribeTransactionsRequest, opts ...grpc.CallOption) (*DescribeTransactionsResponse, error)
 	// PlanAbort returns what an abort would do, without doing it. Errors:
-	//
-	//	NOT_FOUND            the id does not exist, or the producer has no hanging transaction in the partition
-	//	FAILED_PRECONDITION  no transaction is open, or it is already being committed
+	//   NOT_FOUND            the id does not exist, or the producer has no hanging transaction in the partition
+	//   FAILED_PRECONDITION  no transaction is open, or it is already being committed
 	PlanAbort(ctx context.Context, in *PlanAbortRequest, opts ...grpc.CallOption) (*AbortPlan, error)
 	// ApplyAbort aborts the transaction of a plan. FAILED_PRECONDITION: another producer or epoch uses the id now, or the
 	// transaction has ended.
 	ApplyAbort(ctx context.Context, in *AbortPlan, opts ...grpc.CallOption) (*ApplyAbortResponse, error)
 	// PlanCommit returns what a commit in place of the producer would do, without doing it. Errors:
-	//
-	//	NOT_FOUND            the id does not exist, or the producer has no transaction in doubt
-	//	FAILED_PRECONDITION  no transaction is ongoing, or its offsets were refused or are missing
+	//   NOT_FOUND            the id does not exist, or the producer has no transaction in doubt
+	//   FAILED_PRECONDITION  no transaction is ongoing, or its offsets were refused or are missing
 	PlanCommit(ctx context.Context, in *PlanCommitRequest, opts ...grpc.CallOption) (*AbortPlan, error)
 	// ApplyCommit commits the transaction of a plan from PlanCommit, and fences its producer. Do that only if the producer
 	// has promised the commit, as Flink does in a checkpoint. FAILED_PRECONDITION: the transaction has changed or ended.
@@ -83,11 +81,9 @@ type TransactionsClient interface {
 	ListQuarantinedTransactions(ctx context.Context, in *ListQuarantinedTransactionsRequest, opts ...grpc.CallOption) (*ListQuarantinedTransactionsResponse, error)
 	// SendOffsetsToTransaction commits offsets as part of a transaction, and starts the transaction if none is open. The
 	// request must identify a live member of the group. Errors:
-	//
-	//	INVALID_ARGUMENT     a part of the producer or the member is missing
-	//	FAILED_PRECONDITION  the member or the producer has been replaced (details: OffsetsRefused)
-	//	UNAVAILABLE          try again
-	//
+	//   INVALID_ARGUMENT     a part of the producer or the member is missing
+	//   FAILED_PRECONDITION  the member or the producer has been replaced (details: OffsetsRefused)
+	//   UNAVAILABLE          try again
 	// After any other error, abort the transaction.
 	SendOffsetsToTransaction(ctx context.Context, in *SendOffsetsToTransactionRequest, opts ...grpc.CallOption) (*SendOffsetsToTransactionResponse, error)
 }
@@ -252,17 +248,15 @@ type TransactionsServer interface {
 	// DescribeTransactions describes transactional ids in the order of the request. "exists" is false for unknown ids.
 	DescribeTransactions(context.Context, *DescribeTransactionsRequest) (*DescribeTransactionsResponse, error)
 	// PlanAbort returns what an abort would do, without doing it. Errors:
-	//
-	//	NOT_FOUND            the id does not exist, or the producer has no hanging transaction in the partition
-	//	FAILED_PRECONDITION  no transaction is open, or it is already being committed
+	//   NOT_FOUND            the id does not exist, or the producer has no hanging transaction in the partition
+	//   FAILED_PRECONDITION  no transaction is open, or it is already being committed
 	PlanAbort(context.Context, *PlanAbortRequest) (*AbortPlan, error)
 	// ApplyAbort aborts the transaction of a plan. FAILED_PRECONDITION: another producer or epoch uses the id now, or the
 	// transaction has ended.
 	ApplyAbort(context.Context, *AbortPlan) (*ApplyAbortResponse, error)
 	// PlanCommit returns what a commit in place of the producer would do, without doing it. Errors:
-	//
-	//	NOT_FOUND            the id does not exist, or the producer has no transaction in doubt
-	//	FAILED_PRECONDITION  no transaction is ongoing, or its offsets were refused or are missing
+	//   NOT_FOUND            the id does not exist, or the producer has no transaction in doubt
+	//   FAILED_PRECONDITION  no transaction is ongoing, or its offsets were refused or are missing
 	PlanCommit(context.Context, *PlanCommitRequest) (*AbortPlan, error)
 	// ApplyCommit commits the transaction of a plan from PlanCommit, and fences its producer. Do that only if the producer
 	// has promised the commit, as Flink does in a checkpoint. FAILED_PRECONDITION: the transaction has changed or ended.
@@ -288,11 +282,9 @@ type TransactionsServer interface {
 	ListQuarantinedTransactions(context.Context, *ListQuarantinedTransactionsRequest) (*ListQuarantinedTransactionsResponse, error)
 	// SendOffsetsToTransaction commits offsets as part of a transaction, and starts the transaction if none is open. The
 	// request must identify a live member of the group. Errors:
-	//
-	//	INVALID_ARGUMENT     a part of the producer or the member is missing
-	//	FAILED_PRECONDITION  the member or the producer has been replaced (details: OffsetsRefused)
-	//	UNAVAILABLE          try again
-	//
+	//   INVALID_ARGUMENT     a part of the producer or the member is missing
+	//   FAILED_PRECONDITION  the member or the producer has been replaced (details: OffsetsRefused)
+	//   UNAVAILABLE          try again
 	// After any other error, abort the transaction.
 	SendOffsetsToTransaction(context.Context, *SendOffsetsToTransactionRequest) (*SendOffsetsToTransactionResponse, error)
 	mustEmbedUnimplementedTransactionsServer()

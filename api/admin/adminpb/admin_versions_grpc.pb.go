@@ -42,9 +42,8 @@ type VersionsClient interface {
 	// Downgrade plans a downgrade and makes it. A downgrade that needs force takes a
 	// checkpoint first. The call sends the progress of the plan, then a DowngradeStarted, then the progress of the rewrite.
 	// The rewrite continues if the call ends early, and the same call shows its progress again. Errors:
-	//
-	//	FAILED_PRECONDITION  the downgrade needs force, and nothing was changed (details: DowngradeRefused)
-	//	INVALID_ARGUMENT     the version is unknown, or higher than the finalized one
+	//   FAILED_PRECONDITION  the downgrade needs force, and nothing was changed (details: DowngradeRefused)
+	//   INVALID_ARGUMENT     the version is unknown, or higher than the finalized one
 	Downgrade(ctx context.Context, in *DowngradeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[DowngradeResponse], error)
 	// Upgrade raises the version, and raises the features to the defaults of that version. INVALID_ARGUMENT: the version is
 	// unknown, or lower than the finalized one.
@@ -132,9 +131,8 @@ type VersionsServer interface {
 	// Downgrade plans a downgrade and makes it. A downgrade that needs force takes a
 	// checkpoint first. The call sends the progress of the plan, then a DowngradeStarted, then the progress of the rewrite.
 	// The rewrite continues if the call ends early, and the same call shows its progress again. Errors:
-	//
-	//	FAILED_PRECONDITION  the downgrade needs force, and nothing was changed (details: DowngradeRefused)
-	//	INVALID_ARGUMENT     the version is unknown, or higher than the finalized one
+	//   FAILED_PRECONDITION  the downgrade needs force, and nothing was changed (details: DowngradeRefused)
+	//   INVALID_ARGUMENT     the version is unknown, or higher than the finalized one
 	Downgrade(*DowngradeRequest, grpc.ServerStreamingServer[DowngradeResponse]) error
 	// Upgrade raises the version, and raises the features to the defaults of that version. INVALID_ARGUMENT: the version is
 	// unknown, or lower than the finalized one.
