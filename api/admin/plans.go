@@ -127,7 +127,7 @@ func (o *offsets) ApplyOffsets(ctx context.Context, req *adminpb.OffsetsPlan) (*
 // planOf converts a protobuf message to a plan, and is the reverse of planMessage. The message has no field for MayImport.
 // Instead, an absent field Reason means that MayImport is true.
 func planOf(m *adminpb.OffsetsPlan) *plans.Plan {
-	plan := &plans.Plan{Group: m.GetGroup(), Reason: m.GetReason(), MayImport: m.Reason == nil, IsAtBroker: m.GetAtBroker()}
+	plan := &plans.Plan{Group: m.GetGroup(), Reason: m.GetReason(), MayImport: m.Reason == nil, MayOverwrite: m.GetOverwrite(), IsAtBroker: m.GetAtBroker()}
 	plan.Changes = make([]plans.Change, len(m.GetChanges()))
 	for i, c := range m.GetChanges() {
 		plan.Changes[i] = plans.Change{

@@ -11,6 +11,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // SetOffsets changes a group's offsets on an operator's request. It applies all changes or none, and only if each offset still
@@ -23,6 +24,8 @@ type SetOffsets struct {
 	Group    string
 	Changes  []OffsetChange
 	DryRun   bool // check the changes, but write nothing
+	// Records are private records of the group. They are written in the same step as the changes.
+	Records []ownership.Record
 
 	// The remaining fields go into the history.
 	By     history.Actor
@@ -90,6 +93,9 @@ func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
 	if len(set.Differing) == 0 && !r.DryRun {
 		m.writeOffsets(e, hard, r.Changes, out)
 		m.noteReset(e, out.Records, out)
+		for _, rec := range r.Records {
+			out.Record(private(ownership.Key(e.id, rec.Label), rec.Value))
+		}
 		set.At = m.now
 	}
 	return set

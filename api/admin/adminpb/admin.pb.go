@@ -389,18 +389,15 @@ type NodeCondition struct {
 	// With sidecar.takes.port: the addresses of the node's listeners on which its broker still listens itself.
 	PortsAtBroker []string `protobuf:"bytes,14,rep,name=ports_at_broker,json=portsAtBroker,proto3" json:"ports_at_broker,omitempty"`
 	// The state of each broker's sidecar, by the broker's id. Only on a sidecar. These states need no action:
-	//
-	//	present       the broker has a sidecar
-	//	not-needed    it is a data broker beside coordinator brokers
-	//	unknown       the node cannot tell
-	//
+	//   present       the broker has a sidecar
+	//   not-needed    it is a data broker beside coordinator brokers
+	//   unknown       the node cannot tell
 	// In the others, the sidecar is missing:
-	//
-	//	absent        no node has named the broker
-	//	gone          its node no longer responds to the leader
-	//	unmoved       it has kept the port that its sidecar should take
-	//	unadvertised  it sends its clients elsewhere
-	//	bypassed      the data brokers reach this coordinator broker without its sidecar
+	//   absent        no node has named the broker
+	//   gone          its node no longer responds to the leader
+	//   unmoved       it has kept the port that its sidecar should take
+	//   unadvertised  it sends its clients elsewhere
+	//   bypassed      the data brokers reach this coordinator broker without its sidecar
 	Sidecars map[int32]string `protobuf:"bytes,15,rep,name=sidecars,proto3" json:"sidecars,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// With sidecar.takes.port: a problem of the node's ports that only the operator can correct. It is also the "problem".
 	Mistake string `protobuf:"bytes,16,opt,name=mistake,proto3" json:"mistake,omitempty"`
@@ -3103,7 +3100,9 @@ type OffsetsPlan struct {
 	// Unless kcoord has the group, commit the changes at the broker. Such a plan always has a "reason", which may be empty.
 	AtBroker *bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3,oneof" json:"at_broker,omitempty"`
 	// Set by the caller of ApplyOffsets.
-	Command       *Command `protobuf:"bytes,8,opt,name=command,proto3,oneof" json:"command,omitempty"`
+	Command *Command `protobuf:"bytes,8,opt,name=command,proto3,oneof" json:"command,omitempty"`
+	// Set by the caller of ApplyOffsets. An import may lower the broker's offsets, and the mirror then replaces them there.
+	Overwrite     *bool `protobuf:"varint,9,opt,name=overwrite,proto3,oneof" json:"overwrite,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3192,6 +3191,13 @@ func (x *OffsetsPlan) GetCommand() *Command {
 		return x.Command
 	}
 	return nil
+}
+
+func (x *OffsetsPlan) GetOverwrite() bool {
+	if x != nil && x.Overwrite != nil {
+		return *x.Overwrite
+	}
+	return false
 }
 
 type OfflinePartitions struct {
@@ -4050,7 +4056,7 @@ const file_admin_proto_rawDesc = "" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12&\n" +
 	"\fleader_epoch\x18\x04 \x01(\x05H\x00R\vleaderEpoch\x88\x01\x01\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\tR\bmetadataB\x0f\n" +
-	"\r_leader_epoch\"\x9c\x03\n" +
+	"\r_leader_epoch\"\xcd\x03\n" +
 	"\vOffsetsPlan\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x127\n" +
@@ -4059,14 +4065,17 @@ const file_admin_proto_rawDesc = "" +
 	"\bleft_out\x18\x05 \x01(\v2\".kcoord.admin.v1.OfflinePartitionsH\x01R\aleftOut\x88\x01\x01\x12(\n" +
 	"\rcreates_group\x18\x06 \x01(\bH\x02R\fcreatesGroup\x88\x01\x01\x12 \n" +
 	"\tat_broker\x18\a \x01(\bH\x03R\batBroker\x88\x01\x01\x127\n" +
-	"\acommand\x18\b \x01(\v2\x18.kcoord.admin.v1.CommandH\x04R\acommand\x88\x01\x01B\t\n" +
+	"\acommand\x18\b \x01(\v2\x18.kcoord.admin.v1.CommandH\x04R\acommand\x88\x01\x01\x12!\n" +
+	"\toverwrite\x18\t \x01(\bH\x05R\toverwrite\x88\x01\x01B\t\n" +
 	"\a_reasonB\v\n" +
 	"\t_left_outB\x10\n" +
 	"\x0e_creates_groupB\f\n" +
 	"\n" +
 	"_at_brokerB\n" +
 	"\n" +
-	"\b_command\"k\n" +
+	"\b_commandB\f\n" +
+	"\n" +
+	"_overwrite\"k\n" +
 	"\x11OfflinePartitions\x12@\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +

@@ -147,9 +147,8 @@ type GroupsClient interface {
 	// state "Dead".
 	DescribeGroups(ctx context.Context, in *DescribeGroupsRequest, opts ...grpc.CallOption) (*DescribeGroupsResponse, error)
 	// DeleteGroup deletes a group and its offsets. Errors:
-	//
-	//	NOT_FOUND            the group does not exist
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse)
+	//   NOT_FOUND            the group does not exist
+	//   FAILED_PRECONDITION  the group has members (details: GroupInUse)
 	DeleteGroup(ctx context.Context, in *DeleteGroupRequest, opts ...grpc.CallOption) (*DeleteGroupResponse, error)
 	// WatchGroup sends a description of the group, and another one whenever its state or members change. A slow reader
 	// skips intermediate states.
@@ -238,9 +237,8 @@ type GroupsServer interface {
 	// state "Dead".
 	DescribeGroups(context.Context, *DescribeGroupsRequest) (*DescribeGroupsResponse, error)
 	// DeleteGroup deletes a group and its offsets. Errors:
-	//
-	//	NOT_FOUND            the group does not exist
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse)
+	//   NOT_FOUND            the group does not exist
+	//   FAILED_PRECONDITION  the group has members (details: GroupInUse)
 	DeleteGroup(context.Context, *DeleteGroupRequest) (*DeleteGroupResponse, error)
 	// WatchGroup sends a description of the group, and another one whenever its state or members change. A slow reader
 	// skips intermediate states.
@@ -428,26 +426,22 @@ type OffsetsClient interface {
 	// end of each partition if the broker answers.
 	ListOffsets(ctx context.Context, in *ListOffsetsRequest, opts ...grpc.CallOption) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
-	//
-	//	NOT_FOUND            the group, a topic or a partition does not exist, or the broker owns the group
-	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
+	//   NOT_FOUND            the group, a topic or a partition does not exist, or the broker owns the group
+	//   UNAVAILABLE          the broker does not answer
+	//   FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
 	PlanOffsets(ctx context.Context, in *PlanOffsetsRequest, opts ...grpc.CallOption) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
-	//
-	//	INVALID_ARGUMENT     the records of the changes would exceed 64 MiB
-	//	NOT_FOUND            the plan sets the offset of a partition that the broker does not have
-	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
-	//	                     topics that they do not subscribe to (KIP-496).
-	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
-	//
+	//   INVALID_ARGUMENT     the records of the changes would exceed 64 MiB
+	//   NOT_FOUND            the plan sets the offset of a partition that the broker does not have
+	//   UNAVAILABLE          the broker does not answer
+	//   FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
+	//                        topics that they do not subscribe to (KIP-496).
+	//   FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
 	// A plan with "at_broker" is checked, committed at the broker, and read back. The broker cannot make that atomic:
-	//
-	//	ABORTED              the broker has only some of the changes, or kcoord cannot tell
-	//
+	//   ABORTED              the broker has only some of the changes, or kcoord cannot tell
 	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
 	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
+	// If the group has no members, an import needs "overwrite" to lower one of the broker's offsets.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(ctx context.Context, in *CheckOffsetsRequest, opts ...grpc.CallOption) (*CheckOffsetsResponse, error)
@@ -512,26 +506,22 @@ type OffsetsServer interface {
 	// end of each partition if the broker answers.
 	ListOffsets(context.Context, *ListOffsetsRequest) (*ListOffsetsResponse, error)
 	// PlanOffsets returns the changes that a request would make, without making them. Errors:
-	//
-	//	NOT_FOUND            the group, a topic or a partition does not exist, or the broker owns the group
-	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
+	//   NOT_FOUND            the group, a topic or a partition does not exist, or the broker owns the group
+	//   UNAVAILABLE          the broker does not answer
+	//   FAILED_PRECONDITION  ApplyOffsets would refuse the plan (details: GroupInUse)
 	PlanOffsets(context.Context, *PlanOffsetsRequest) (*OffsetsPlan, error)
 	// ApplyOffsets makes all changes of a plan, or none. Errors:
-	//
-	//	INVALID_ARGUMENT     the records of the changes would exceed 64 MiB
-	//	NOT_FOUND            the plan sets the offset of a partition that the broker does not have
-	//	UNAVAILABLE          the broker does not answer
-	//	FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
-	//	                     topics that they do not subscribe to (KIP-496).
-	//	FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
-	//
+	//   INVALID_ARGUMENT     the records of the changes would exceed 64 MiB
+	//   NOT_FOUND            the plan sets the offset of a partition that the broker does not have
+	//   UNAVAILABLE          the broker does not answer
+	//   FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
+	//                        topics that they do not subscribe to (KIP-496).
+	//   FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
 	// A plan with "at_broker" is checked, committed at the broker, and read back. The broker cannot make that atomic:
-	//
-	//	ABORTED              the broker has only some of the changes, or kcoord cannot tell
-	//
+	//   ABORTED              the broker has only some of the changes, or kcoord cannot tell
 	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
 	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
+	// If the group has no members, an import needs "overwrite" to lower one of the broker's offsets.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(context.Context, *CheckOffsetsRequest) (*CheckOffsetsResponse, error)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,6 +32,17 @@ func awaitOffset(t *testing.T, at rig.Address, group, topic string, want int64) 
 			err = fmt.Errorf("got %d", offset)
 		}
 		return err
+	})
+}
+
+func (s *sidecar) commitAtBroker(group, topic string, offset int64) {
+	s.t.Helper()
+	rig.Retry(s.t, "a commit", func() error {
+		// The broker creates __consumer_offsets when it is first asked for a coordinator.
+		if _, err := rig.Ask[*kmsg.FindCoordinatorResponse](s.broker.Direct, &kmsg.FindCoordinatorRequest{Version: 2, CoordinatorKey: group}); err != nil {
+			return err
+		}
+		return s.broker.Direct.Commit(group, topic, offset)
 	})
 }
 
@@ -74,7 +86,7 @@ func TestMirrorWaitsForMarkers(t *testing.T) {
 func TestCommandsWaitForMirror(t *testing.T) {
 	s, group := startWithSlowMirror(t), t.Name()
 	topic := s.newTopic("records").Name
-	rig.Retry(t, "a commit", func() error { return s.broker.Direct.Commit(group, topic, 1000) })
+	s.commitAtBroker(group, topic, 1000)
 	outputOf(t)(s.Admin("offsets", "import", "--from", string(s.broker.Direct), "--group", group, "--yes"))
 	outputOf(t)(s.Admin("offsets", "set", group, topic+":0=0", "--yes"))
 	s.expectAtBroker(group, topic, 0)
@@ -84,6 +96,34 @@ func TestCommandsWaitForMirror(t *testing.T) {
 	awaitOffset(t, s.Address, group, topic, -1)
 	deletion.Release()
 	awaitOffset(t, s.broker.Direct, group, topic, -1)
+}
+
+// TestImportOfLowerOffsets follows each of the two ways that the refusal names.
+func TestImportOfLowerOffsets(t *testing.T) {
+	s, must := startWithSlowMirror(t), outputOf(t)
+	topic, kept, lowered := s.newTopic("records").Name, t.Name()+"-kept", t.Name()+"-lowered"
+	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic))
+	rig.Check(t, err)
+	defer other.Close()
+	source := other.ListenAddrs()[0]
+	importOf := func(group string, flags ...string) (string, error) {
+		return s.Admin(append([]string{"offsets", "import", "--from", source, "--group", group, "--yes"}, flags...)...)
+	}
+	for _, group := range []string{kept, lowered} {
+		s.commitAtBroker(group, topic, 1000)
+		rig.Check(t, rig.Address(source).Commit(group, topic, 10))
+		refusal, _ := importOf(group)
+		rig.Expect(t, refusal, "first run `kcoord groups take "+group+"`; to lower it, import with --overwrite")
+	}
+
+	must(s.Admin("groups", "take", kept, "--yes"))
+	rig.Expect(t, must(importOf(kept)), "There is nothing to copy")
+	awaitOffset(t, s.Address, kept, topic, 1000)
+
+	must(importOf(lowered, "--overwrite"))
+	s.expectAtBroker(lowered, topic, 10)
+	must(s.Admin("offsets", "undo", lowered, "--yes", "--force"))
+	awaitOffset(t, s.Address, lowered, topic, 1000)
 }
 
 // TestConsumerSurvivesLoss sends a heartbeat of kcoord's member to the broker. Any other error would end the client.

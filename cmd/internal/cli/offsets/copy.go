@@ -95,7 +95,7 @@ func (i *importCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			copies[n] = emptyCopy(g.Group, g.State)
 		}
 		return copies, comparison{a: a, api: api, broker: b, pending: pending, overwrite: i.Overwrite}.run(ctx, copies)
-	}, func(api cli.API, _ *brokerClient) copyTarget { return kcoordTarget{api} })
+	}, func(api cli.API, _ *brokerClient) copyTarget { return kcoordTarget{api, i.Overwrite} })
 }
 
 // checkVisible fails unless the user has the right to describe all topics, and also the groups to copy. Without these rights, the

@@ -85,7 +85,7 @@ func (i *importCommand) importFolders(ctx context.Context, a *cli.AdminFlags, pa
 		if isOffline {
 			return i.execute(ctx, a, copies, nil)
 		}
-		return i.execute(ctx, a, copies, kcoordTarget{api})
+		return i.execute(ctx, a, copies, kcoordTarget{api, i.Overwrite})
 	})
 }
 

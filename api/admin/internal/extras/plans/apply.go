@@ -10,8 +10,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
-	"github.com/kcoord/kcoord/api/admin/internal/topicinfo"
-	"github.com/kcoord/kcoord/api/audit"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/model/entity"
@@ -83,17 +81,7 @@ func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dry
 	// broker's offsets with its own credentials.
 	s.isUnchecked = inspect.IsHidden(err)
 	if (inspect.IsAtBroker(err) || s.isUnchecked) && plan.MayImport {
-		err = pl.ImportRefusal
-		if err == nil && !dryRun { // let the watcher catch up now: it ignores the broker's unread changes once kcoord owns the group
-			_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience)
-		}
-		if err == nil && !s.isUnchecked {
-			s.Replaced, err = pl.checkImport(ctx, s.Group, s.Changes)
-		}
-		if err == nil {
-			s.IsImport, s.IsTake = true, s.Replaced == nil
-			s.OffsetsSet, err = inspect.AskGroup[group.OffsetsSet](context.WithoutCancel(ctx), pl.Inspector.Coordinator, s.SetOffsets)
-		}
+		err = pl.submitImport(ctx, &s, plan.MayOverwrite)
 	}
 	if err != nil {
 		return s, err
@@ -210,61 +198,4 @@ func orMinusOne[T int32 | int64](n *T) T {
 		return -1
 	}
 	return *n
-}
-
-// checkImport returns an error unless kcoord may take over a group of the broker by applying these changes. The changes must
-// cover every offset that the broker has, because consumers would skip records in any partition that is left out. A group whose
-// members reach the broker through kcoord needs `kcoord groups take` instead.
-//
-// If the changes differ from the broker's offsets, checkImport returns the broker's offsets.
-func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.OffsetChange) (map[entity.TopicPartition]history.Position, error) {
-	b := pl.Inspector.Brokers()
-	if b == nil {
-		return nil, inspect.AtBrokerError{ID: id}
-	}
-	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
-	defer cancel()
-	g, err := cluster.FindGroup(ctx, b, id)
-	if err != nil {
-		return nil, status.Error(codes.Unavailable, topicinfo.Explain(err).Error())
-	}
-	s, err := pl.Inspector.Node().Inspect(ctx, entity.Name{Kind: entity.Group, ID: id})
-	if err != nil {
-		return nil, inspect.Status(err)
-	}
-	isSet := map[entity.TopicPartition]bool{}
-	for _, c := range changes {
-		isSet[entity.PartitionOf(c.Topic, c.Partition)] = c.New >= 0
-	}
-	offsets := g.Offsets
-	missing := slices.IndexFunc(offsets, func(p cluster.Offset) bool { return p.Offset >= 0 && !isSet[entity.PartitionOf(p.Topic, p.Partition)] })
-	switch take := (audit.Move{}).Command(id); {
-	case g.GroupType == "streams", g.GroupType == "share":
-		return nil, status.Errorf(codes.FailedPrecondition, "group %q is a %s group, which stays with the broker: use Kafka's tools on it", id, g.GroupType)
-	case s.Move != nil:
-		return nil, status.Errorf(codes.FailedPrecondition, "group %q is being moved: wait until kcoord groups list shows its new owner", id)
-	case slices.ContainsFunc(g.Members, func(m string) bool { return !s.Askers[m].IsZero() }):
-		return nil, status.Errorf(codes.FailedPrecondition, "group %q has members that pass through kcoord to the broker: stop them, or run `%s`", id, take)
-	case missing >= 0:
-		return nil, status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and the plan lacks its offset of %s-%d: first run `%s`",
-			id, offsets[missing].Topic, offsets[missing].Partition, take)
-	}
-	return replacedBy(changes, offsets), nil
-}
-
-// replacedBy returns the broker's offsets by partition. It returns nil if each change sets the offset that the broker already
-// has.
-func replacedBy(changes []group.OffsetChange, atBroker []cluster.Offset) map[entity.TopicPartition]history.Position {
-	all := map[entity.TopicPartition]history.Position{}
-	for _, o := range atBroker {
-		if o.Offset >= 0 {
-			all[o.TopicPartition()] = history.Position{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata}
-		}
-	}
-	for _, c := range changes {
-		if before, has := all[entity.PartitionOf(c.Topic, c.Partition)]; !has || before.Offset != c.New {
-			return all
-		}
-	}
-	return nil
 }

@@ -46,6 +46,7 @@ type Plan struct {
 	Reason       string // for the history
 	IsAtBroker   bool
 	MayImport    bool // the plan is allowed to take the group from the broker
+	MayOverwrite bool // such an import is allowed to lower the broker's offsets
 	CreatesGroup bool
 
 	// LeftOut has the offline partitions that the plan does not change.
