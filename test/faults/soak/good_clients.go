@@ -63,7 +63,7 @@ func (f *goodClients) formGroup(ctx context.Context, addr string, g, size int) e
 		f.members[i*f.groups+g] = members[i]
 	}
 	if g%2 == 1 {
-		return joinConsumerGroup(addr, members)
+		return joinConsumerGroup(ctx, addr, members)
 	}
 	errs := make(chan error, size)
 	for _, m := range members {

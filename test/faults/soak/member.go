@@ -44,7 +44,7 @@ func (m *member) join(ctx context.Context, addr string, size int) (err error) {
 	if m.w, err = rawclient.Dial(addr); err != nil {
 		return err
 	}
-	for ctx.Err() == nil {
+	for began := time.Now(); ctx.Err() == nil; {
 		resp, err := rawclient.Do(m.w, rawclient.JoinRequest(m.group, m.id, session), kmsg.NewPtrJoinGroupResponse())
 		if err != nil {
 			return fmt.Errorf("soak: joining %s: %w", m.group, err)
@@ -52,6 +52,8 @@ func (m *member) join(ctx context.Context, addr string, size int) (err error) {
 		switch err := kerr.ErrorForCode(resp.ErrorCode); {
 		case errors.Is(err, kerr.MemberIDRequired):
 			m.id = resp.MemberID
+			continue
+		case mayJoinAgain(ctx, err, began):
 			continue
 		case err != nil:
 			return fmt.Errorf("soak: joining %s: %w", m.group, err)
@@ -76,8 +78,14 @@ func (m *member) join(ctx context.Context, addr string, size int) (err error) {
 	return ctx.Err()
 }
 
+// mayJoinAgain reports whether a member should repeat a join that has failed, and pauses if so. kcoord answers NOT_COORDINATOR
+// for a new group if a busy broker does not say in time whether it has that group.
+func mayJoinAgain(ctx context.Context, err error, began time.Time) bool {
+	return errors.Is(err, kerr.NotCoordinator) && time.Since(began) < rawclient.ResponseTimeout && pause(ctx, 100*time.Millisecond)
+}
+
 // joinConsumerGroup lets all members of a group join with the consumer protocol.
-func joinConsumerGroup(addr string, members []*member) (err error) {
+func joinConsumerGroup(ctx context.Context, addr string, members []*member) (err error) {
 	consumers := make([]*rawclient.Member, len(members))
 	for i, m := range members {
 		if m.w, err = rawclient.Dial(addr); err != nil {
@@ -86,7 +94,11 @@ func joinConsumerGroup(addr string, members []*member) (err error) {
 		m.id, m.protocol = fmt.Sprint("member-", i), rig.Consumer
 		consumers[i] = &rawclient.Member{Group: m.group, ID: m.id, Topics: []string{topicName}}
 	}
-	if err := rawclient.Stabilize(members[0].w, consumers); err != nil {
+	err = rawclient.Stabilize(members[0].w, consumers)
+	for began := time.Now(); mayJoinAgain(ctx, err, began); {
+		err = rawclient.Stabilize(members[0].w, consumers)
+	}
+	if err != nil {
 		return fmt.Errorf("soak: %w", err)
 	}
 	for i, m := range members {

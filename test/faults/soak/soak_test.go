@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 // TestSoak runs soak for a short time, with every fault at least once. It checks errors and leaks, but no times.
 func TestSoak(t *testing.T) {
 	err := soak(t, plan{
-		seed: 1, duration: 6 * time.Second, rounds: 2, connections: 100, groups: 10, offsets: 1000,
+		seed: 1, duration: 9 * time.Second, rounds: 3, connections: 100, groups: 10, offsets: 1000,
 		heartbeatEvery: time.Second, commitEvery: time.Second, fetchEvery: time.Second,
 	})
 	if err != nil {

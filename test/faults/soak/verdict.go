@@ -12,7 +12,7 @@ import (
 // verdict compares the p99 latencies with and without bad clients, and the memory of early and late phases.
 func (p plan) verdict(w io.Writer, phases []phase) error {
 	if !p.isTimed {
-		return memory(w, phases)
+		return memory(w, phases[1:]) // on a busy machine, the first phase may do too little to fill the pools and caches
 	}
 	return errors.Join(p.latency(w, phases), memory(w, phases[atServer:]))
 }
