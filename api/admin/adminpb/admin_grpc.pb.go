@@ -441,7 +441,7 @@ type OffsetsClient interface {
 	//   ABORTED              the broker has only some of the changes, or kcoord cannot tell
 	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
 	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
-	// If the group has no members, an import needs "overwrite" to lower one of the broker's offsets.
+	// An import needs "overwrite" to lower one of the broker's offsets.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(ctx context.Context, in *CheckOffsetsRequest, opts ...grpc.CallOption) (*CheckOffsetsResponse, error)
@@ -521,7 +521,7 @@ type OffsetsServer interface {
 	//   ABORTED              the broker has only some of the changes, or kcoord cannot tell
 	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
 	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
-	// If the group has no members, an import needs "overwrite" to lower one of the broker's offsets.
+	// An import needs "overwrite" to lower one of the broker's offsets.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(context.Context, *CheckOffsetsRequest) (*CheckOffsetsResponse, error)

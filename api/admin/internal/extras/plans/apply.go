@@ -30,7 +30,7 @@ type Applied struct {
 // After an error with the code Aborted, the broker may have applied some of the returned changes.
 func (pl *Planner) Apply(ctx context.Context, plan *Plan, by history.Actor) (Applied, error) {
 	s, err := pl.submit(ctx, plan, by, false)
-	a := Applied{Changes: s.Changes, IsAtBroker: s.atBroker != nil, IsImport: s.IsImport}
+	a := Applied{Changes: s.changesFromBroker(), IsAtBroker: s.atBroker != nil, IsImport: s.IsImport}
 	if err != nil {
 		return a, err
 	}

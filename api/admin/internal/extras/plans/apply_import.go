@@ -2,6 +2,7 @@ package plans
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -79,11 +80,43 @@ func (pl *Planner) checkImport(ctx context.Context, id string, changes []group.O
 	case missing >= 0:
 		return nil, status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and the plan lacks its offset of %s-%d: first run `%s`",
 			id, offsets[missing].Topic, offsets[missing].Partition, take)
-	case higher >= 0 && !mayOverwrite && len(g.Members) == 0: // members commit faster than a plan is made, and the mirror reports them as a bypass
-		return nil, status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and its offset of %s-%d is higher than the plan's: "+
-			"to keep that offset, first run `%s`; to lower it, import with --overwrite", id, offsets[higher].Topic, offsets[higher].Partition, take)
+	case higher >= 0 && !mayOverwrite:
+		o := offsets[higher]
+		return nil, status.Errorf(codes.FailedPrecondition, "the broker owns group %q, and has offset %d for %s-%d, but the import has %d: "+
+			"to keep the higher offset, first run `%s`; to lower it, add --overwrite", id, o.Offset, o.Topic, o.Partition, planned[o.TopicPartition()], take)
 	}
 	return offsets, nil
+}
+
+// changesFromBroker returns the changes. If they are an import, Expected has the broker's offset instead of kcoord's, provided that
+// kcoord could read it.
+func (s submission) changesFromBroker() []group.OffsetChange {
+	if !s.IsImport || s.isUnchecked {
+		return s.Changes
+	}
+	changes := slices.Clone(s.Changes)
+	for i, c := range changes {
+		if s.IsTake {
+			changes[i].Expected = c.New
+		} else if before, has := s.Replaced[entity.PartitionOf(c.Topic, c.Partition)]; has {
+			changes[i].Expected = before.Offset
+		}
+	}
+	return changes
+}
+
+// warnOfLowering returns a warning if an import lowers the broker's offsets. The plan does not show those offsets.
+func (s submission) warnOfLowering() []string {
+	if s.Replaced == nil {
+		return nil
+	}
+	for _, c := range s.changesFromBroker() {
+		if c.New < c.Expected {
+			return []string{fmt.Sprintf("the import lowers offsets that group %q has at the broker, such as that of %s-%d from %d to %d",
+				s.Group, c.Topic, c.Partition, c.Expected, c.New)}
+		}
+	}
+	return nil
 }
 
 // replacedBy returns the broker's offsets by partition. It returns nil if each change sets the offset that the broker already

@@ -41,6 +41,7 @@ func (pl *Planner) Check(ctx context.Context, plan *Plan, o CheckOptions) (c Che
 	case err != nil:
 		return c, err
 	}
+	c.Warnings = append(c.Warnings, s.warnOfLowering()...)
 	if g != nil && len(g.Members) == 0 {
 		c.Warnings = append(c.Warnings, pl.warnOfOutsider(ctx, plan.Group, g.LastCommit)...)
 	}
