@@ -17,7 +17,7 @@ func init() {
 }
 
 // developmentVersion is the version that a build reports if its commit has no tag.
-const developmentVersion = "0.8.0-dev"
+const developmentVersion = "0.9.0-dev"
 
 // pseudoVersion matches the version that Go gives to a commit without a tag. Its first group is the commit.
 var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})(\+dirty)?$`)

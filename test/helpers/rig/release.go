@@ -7,7 +7,7 @@ import (
 )
 
 // LatestRelease is the commit of the newest release in CHANGELOG.md.
-const LatestRelease = "f3765deb"
+const LatestRelease = "51de5626"
 
 // BuildRelease builds kcoord from a commit in git's history, and returns a value for Node.Executable.
 func BuildRelease(t T, commit string) string {

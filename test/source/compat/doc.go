@@ -5,7 +5,7 @@
 //
 //	*.txt   flags, settings, protos, metrics, JSON fields and exit codes, one promise per line; only the latest release has them
 //	*.zip   data folders that the release wrote; moves.zip also has a backup, watch.zip is from kcoord watch, and markers.zip
-//	        is from kcoord dev
+//	        and doubt.zip are from kcoord dev
 //
 // An older release lacks the archives for records that it did not write. The folders are named after commits, and CHANGELOG.md
 // has their release numbers.
