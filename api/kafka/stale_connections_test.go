@@ -51,7 +51,7 @@ func TestUnguardedConnectionOutlivesItsSession(t *testing.T) {
 	}
 }
 
-// TestGuardInMixedQuorum uses the field as 0.7.0 sends and reads it.
+// TestGuardInMixedQuorum uses the field as the previous release sends and reads it.
 func TestGuardInMixedQuorum(t *testing.T) {
 	s := newLeadingServer(t)
 	handler := s.srv.Relay(s.srv.o.Quorum.Role())
@@ -70,6 +70,6 @@ func TestGuardInMixedQuorum(t *testing.T) {
 	var r relay.Request
 	r.SetUnguarded()
 	if r.KafkaJSSigns == 0 {
-		t.Error("a leader of 0.7.0 would close the connections of kafkajs")
+		t.Error("a leader of the previous release would close the connections of kafkajs")
 	}
 }

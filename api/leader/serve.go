@@ -88,9 +88,7 @@ func (f *follower) respond(id uint64, handle func() response) {
 	f.handling.Go(func() {
 		var resp response
 		if panics.Catch(func() { resp = handle() }) != nil {
-			// After a panic, end the session instead of sending an error response. A leader of an older release answers unknown
-			// calls with an error, so the follower could wrongly conclude that this leader is older.
-			f.link.close()
+			f.link.close() // the call's outcome is unknown, as after a lost connection
 			return
 		}
 		resp.ID = id

@@ -20,7 +20,7 @@ func TestNamesOfChangedTopics(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.TopicsChangedByName([]string{"a"}, true)
-		s.TopicsChanged(true) // like 0.5.0
+		s.TopicsChanged(true)
 		if got := <-changes + ", " + <-changes; got != "[a] true, all true" {
 			t.Error(got)
 		}

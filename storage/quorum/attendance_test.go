@@ -130,7 +130,7 @@ func TestAutoJoinDoesNotUndoRemoval(t *testing.T) {
 		l.removeForGood(n)
 		expectObserver()
 
-		l.serveRegistration(&hello{ID: n.id, Member: n.options.Self, WantsVote: true}) // as 0.7.0 asks
+		l.serveRegistration(&hello{ID: n.id, Member: n.options.Self, WantsVote: true}) // a late request
 		expectObserver()
 
 		c.kill(n)

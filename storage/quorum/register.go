@@ -92,7 +92,7 @@ func (r *Replica) serveRegistration(h *hello) {
 	old := r.members.Members[oldID]
 	f := l.followers[oldID]
 	isOldSilent := f != nil && !r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
-	isBarred := slices.Contains(r.members.Barred, h.ID) // a node that runs release 0.7.0 asks to become a voter even after its removal
+	isBarred := slices.Contains(r.members.Barred, h.ID) // its request may be older than its removal
 	r.maintainMembers(l)
 	r.unlock()
 	if !h.WantsVote || oldID == h.ID || isBarred {
