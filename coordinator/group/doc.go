@@ -64,7 +64,7 @@
 //   - A stored group of an unsupported type is listed and serves its offsets. It cannot be described or deleted, because it
 //     may have members.
 //   - A member that joins an empty consumer group after a restore, or after a downgrade that has deleted records, gets an epoch
-//     above 500 million. That fences stale commits. Kafka continues the group's epochs.
+//     between 4 and 13 million. That fences stale commits. Kafka continues the group's epochs.
 //   - A group with librdkafka's user data migrates to the consumer protocol if it uses a standard assignor. Kafka answers
 //     GROUP_ID_NOT_FOUND.
 //   - A group does not migrate while its custom assignor has user data, even if it has assigned nothing. The new member gets

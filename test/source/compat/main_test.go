@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 	"github.com/kcoord/kcoord/test/helpers/slow"
 )
@@ -16,7 +17,7 @@ var record = flag.String("record", "", "record the current build as the release 
 
 func TestMain(m *testing.M) {
 	slow.Overlap(16)
-	rig.Main(m)
+	apps.Main(m)
 }
 
 // eachRelease runs check for each release that has a file with this name. With -record, it runs write instead.

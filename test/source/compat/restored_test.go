@@ -46,7 +46,8 @@ func writeDoubt(t *testing.T, file string) {
 	pack(t, dir, file)
 }
 
-// TestReleasedEpochs opens a consumer group whose member has joined after a restore. The member can still commit.
+// TestReleasedEpochs opens a consumer group whose member has joined after a restore. The member can still commit. Release 0.8.0 gave
+// it an epoch whose first byte is not zero, and librdkafka would read that epoch as a part of the member id.
 func TestReleasedEpochs(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, "epochs.zip", func(t *testing.T, file string) {
@@ -57,7 +58,7 @@ func TestReleasedEpochs(t *testing.T) {
 		s.Node().Stop()
 		rig.MustRun(t, "backup", "restore", s.Node().Data(), "--data", s.Node().Data())
 		s.Kcoord.Start()
-		s.joinConsumerGroup()
+		s.consumerHeartbeat(1, "member", 0)
 		s.archive(dir, file)
 	}, func(t *testing.T, file string) {
 		s := newRecording(t, unpack(t, file), false)
@@ -71,13 +72,27 @@ func TestReleasedEpochs(t *testing.T) {
 			Version: 9, Group: "readers", MemberID: members[0].MemberID, Generation: members[0].MemberEpoch,
 			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 7}}}},
 		}, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+
+		if joined := s.consumerHeartbeat(1, "new", 0); joined.MemberID != nil && joined.MemberEpoch >= 1<<24 {
+			t.Errorf("the response has a member id, followed by the epoch %d", joined.MemberEpoch)
+		}
+		chosen := s.consumerHeartbeat(0, "", 0).MemberID
+		if chosen == nil {
+			t.Fatal("a member with version 0 does not learn its id")
+		}
+		for _, id := range []string{members[0].MemberID, "new", *chosen} {
+			s.consumerHeartbeat(1, id, -1)
+		}
+		if epoch := s.consumerHeartbeat(0, "", 0).MemberEpoch; epoch >= 1<<24 {
+			t.Errorf("the first member of the empty group gets the epoch %d", epoch)
+		}
 	})
 }
 
-// joinConsumerGroup returns the epoch of the member that it adds to the group "readers".
-func (s *recording) joinConsumerGroup() int32 {
+// consumerHeartbeat joins the group "readers" with epoch 0, and leaves it with epoch -1.
+func (s *recording) consumerHeartbeat(version int16, id string, epoch int32) *kmsg.ConsumerGroupHeartbeatResponse {
 	return ask(s, &kmsg.ConsumerGroupHeartbeatRequest{
-		Version: 1, Group: "readers", MemberID: "member", RebalanceTimeoutMillis: 1_800_000,
+		Version: version, Group: "readers", MemberID: id, MemberEpoch: epoch, RebalanceTimeoutMillis: 1_800_000,
 		SubscribedTopicNames: []string{topic}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
-	}, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode }).MemberEpoch
+	}, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })
 }

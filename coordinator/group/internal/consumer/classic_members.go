@@ -139,7 +139,7 @@ func (g *Group) ClassicSync(r *kmsg.SyncGroupRequest) *kmsg.SyncGroupResponse {
 		resp.ErrorCode = inconsistentGroupProtocol
 	case r.Protocol != nil && *r.Protocol != protocolsOf(&mb.info)[0].Name: // the classic group chose this protocol before the upgrade
 		resp.ErrorCode = g.askToJoin(mb)
-	case mb.epoch < g.target.AssignmentEpoch && mb.state != unrevoked:
+	case mb.epoch != g.target.AssignmentEpoch && mb.state != unrevoked:
 		resp.ErrorCode = g.askToJoin(mb)
 	case cat == nil:
 		resp.ErrorCode = coordinatorNotAvailable
@@ -174,7 +174,7 @@ func (g *Group) ClassicHeartbeat(r *kmsg.HeartbeatRequest) *kmsg.HeartbeatRespon
 		}
 		g.updateTarget(cat)
 	}
-	if mb.epoch < g.target.AssignmentEpoch || mb.state == unrevoked || mb.state == unreleased && !g.awaitsPartition(mb) {
+	if mb.epoch != g.target.AssignmentEpoch || mb.state == unrevoked || mb.state == unreleased && !g.awaitsPartition(mb) {
 		resp.ErrorCode = g.askToJoin(mb)
 	}
 	return resp

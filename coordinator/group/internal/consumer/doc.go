@@ -46,6 +46,7 @@
 //   - Changes of racks do not raise the group epoch, because the assignors do not use racks.
 //   - A static member may join again with its own member id. Kafka answers UNRELEASED_INSTANCE_ID, which ends the client.
 //   - A member gets no new partitions while it could not get their offsets.
+//   - The response to a heartbeat can lack the member's id: see firstLargeEpoch.
 //   - An upgrade uses a member's first protocol if the member lacks the group's.
 //   - A refused upgrade or JoinGroup changes nothing: parked requests stay parked, and an empty group stays.
 package consumer

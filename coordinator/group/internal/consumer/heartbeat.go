@@ -36,13 +36,17 @@ type Reply struct {
 	memberID string // the response's MemberID points to this field, which saves an allocation
 }
 
+// reply leaves out the member id if librdkafka would misread it. An epoch is that large if release 0.8.0 has chosen it, or if the
+// group has counted that far. Version 0 always gets the id, because only later versions choose their own.
 func (r Heartbeat) reply(memberID string, epoch int32) *Reply {
 	reply := r.Reply
 	if reply == nil {
 		reply = &Reply{}
 	}
-	reply.memberID = memberID
-	reply.MemberID, reply.MemberEpoch = &reply.memberID, epoch
+	reply.memberID, reply.MemberEpoch = memberID, epoch
+	if epoch < firstLargeEpoch || r.Version == 0 {
+		reply.MemberID = &reply.memberID
+	}
 	return reply
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/kcoord/kcoord/groupmeta"
 )
 
-// Upgrade writes and returns a group with the members of a classic group. If it fails, it has written nothing.
+// Upgrade writes and returns a group with the members of a classic group. If it fails, it has written nothing. The members keep
+// their generation until they join again. After a restore, it can be higher than the group's epoch.
 func Upgrade(s *Step, id, protocolType string, r kind.Roster) (*Group, *Failure) {
 	const cannot = "Cannot upgrade classic group %s to consumer group because %s."
 	cat := s.Catalog()
