@@ -73,6 +73,39 @@ func TestBrokersTransactionWritesToATopicThatKcoordCannotSee(t *testing.T) {
 	}
 }
 
+// addingTxns has only ids of the broker, and wants to know what the broker has added.
+type addingTxns struct {
+	Transactions
+	added atomic.Int64
+}
+
+func (a *addingTxns) Txn(req txn.Request, reply func(txn.Response, error)) {
+	if req.(txn.Pass).Action == txn.ActAdded {
+		a.added.Add(1)
+	}
+	reply(txn.Passage{AwaitsAdded: true}, nil)
+}
+
+func TestOnlyAnAcceptedRequestAddsToABrokersTransaction(t *testing.T) {
+	for code, want := range map[int16]int64{0: 2, kerr.ProducerFenced.Code: 0, kerr.ConcurrentTransactions.Code: 0} {
+		shard := &addingTxns{}
+		s := newPassServer(t, passOptions{change: func(o *Options) { o.Node = testNode{o.Node, shard} }})
+		s.answer(kmsg.AddOffsetsToTxn, func(kmsg.Request) kmsg.Response { return &kmsg.AddOffsetsToTxnResponse{ErrorCode: code} })
+		s.answer(kmsg.AddPartitionsToTxn, func(kmsg.Request) kmsg.Response {
+			return &kmsg.AddPartitionsToTxnResponse{Topics: []kmsg.AddPartitionsToTxnResponseTopic{{
+				Topic: "t", Partitions: []kmsg.AddPartitionsToTxnResponseTopicPartition{{Partition: 0}, {Partition: 1, ErrorCode: code}},
+			}}}
+		})
+		do[kmsg.Response](s.client(), 3, &kmsg.AddOffsetsToTxnRequest{TransactionalID: "broker", Group: "g"})
+		do[kmsg.Response](s.client(), 3, &kmsg.AddPartitionsToTxnRequest{
+			TransactionalID: "broker", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0, 1}}},
+		})
+		if got := shard.added.Load(); got != want {
+			t.Errorf("after the error code %d, %d requests count as accepted, want %d", code, got, want)
+		}
+	}
+}
+
 // formerTxns refuses the producer of the id "broker-former", as after a give-back.
 type formerTxns struct {
 	Transactions

@@ -20,6 +20,10 @@ import (
 func passThrough(k *call.Call, local txn.Request, req kmsg.Request, respond call.ResponseFunc) bool {
 	pass := txn.PassOf(local)
 	p, passage, isPassed := k.PassProducer(pass, func() (kmsg.Response, error) { return k.Forward(req) })
+	if passage.AwaitsAdded && hasAdded(p.Resp) {
+		pass.Action = txn.ActAdded
+		_, _ = k.AwaitTxn(pass) // if this fails, kcoord asks the broker at the first write
+	}
 	id, epoch, isAccepted := producerIn(p.Resp)
 	if passage.AwaitsUse && isAccepted {
 		pass.Action = txn.ActUsed
@@ -58,6 +62,24 @@ func producerIn(resp any) (id *int64, epoch *int16, isAccepted bool) {
 		return &r.ProducerID, &r.ProducerEpoch, r.ErrorCode == 0
 	}
 	return nil, nil, false
+}
+
+// hasAdded reports whether the broker has accepted a client's AddOffsetsToTxn, or all partitions of its AddPartitionsToTxn.
+func hasAdded(resp any) bool {
+	switch r := resp.(type) {
+	case *kmsg.AddOffsetsToTxnResponse:
+		return r.ErrorCode == 0
+	case *kmsg.AddPartitionsToTxnResponse:
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 {
+					return false
+				}
+			}
+		}
+		return len(r.Topics) > 0
+	}
+	return false
 }
 
 // passPartitions calls passThrough for a client's AddPartitionsToTxn. Such a request has a single transaction, which is all[0].

@@ -3,8 +3,8 @@
 //
 // The requests of these producers pass through kcoord. So a Verifier sees which partitions and groups a producer adds to its
 // transaction, and when the producer ends the transaction. The Verifier asks the broker's coordinator about a write only if it
-// has not seen the producer add the write's partition or group. It asks with the request that a broker would send, and refuses
-// the write if the coordinator says so. A missing answer is no reason to refuse, because Kafka, too, continues an open
+// has not seen that coordinator accept the write's partition or group. It asks with the request that a broker would send, and
+// refuses the write if the coordinator says so. A missing answer is no reason to refuse, because Kafka, too, continues an open
 // transaction without its coordinator.
 //
 // A write can also be delayed on its way from kcoord to the broker. So the Verifier counts the writes in flight. If one may
@@ -59,12 +59,24 @@ type Verifier struct {
 
 // transaction is the latest transaction of a transactional id.
 type transaction struct {
-	targets map[uint64]bool // hashes of the added partitions and groups; nil after EndTxn or InitProducerId
-	end     txn.Action      // the action (commit, abort or InitProducerId) that set the field targets to nil
+	// targets has the hashes of the partitions and groups that the producer has tried to add. The value is true once the broker's
+	// coordinator has accepted the target. The map is nil after EndTxn or InitProducerId.
+	targets map[uint64]bool
+	end     txn.Action // the action (commit, abort or InitProducerId) that set the field targets to nil
 	// producer is the producer id and epoch of the latest request other than InitProducerId. Requests with the same producer id
 	// and an earlier epoch change nothing.
 	producer txn.Producer
 	writes
+}
+
+// hasTried reports whether the producer has tried to add all targets to this transaction.
+func (t *transaction) hasTried(targets []uint64) bool {
+	for _, one := range targets {
+		if _, has := t.targets[one]; !has {
+			return false
+		}
+	}
+	return true
 }
 
 // target is a partition or a group to which a producer writes.
@@ -115,8 +127,8 @@ func (v *Verifier) checkWrite(ctx context.Context, id uint64, t *transaction, r 
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if code == 0 && v.byID[id] == t && t.targets != nil {
-		v.add(t, targets)
-		t.isLost = t.isLost || r.Action == txn.ActCommitOffsets
+		t.isLost = t.isLost || r.Action == txn.ActCommitOffsets && !t.hasTried(targets)
+		v.add(t, targets, true)
 	}
 	return code
 }
@@ -147,6 +159,11 @@ func (v *Verifier) follow(id uint64, r txn.Pass, targets []uint64) (t *transacti
 	switch {
 	case r.Action == txn.ActAddImplicit, isZombie && !isWrite:
 		return t, false
+	case r.Action == txn.ActAdded:
+		if t != nil && t.hasTried(targets) { // otherwise the broker's response belongs to an earlier transaction
+			v.add(t, targets, true)
+		}
+		return t, false
 	case r.Action == txn.ActInit:
 		return v.replace(id, nil, r.Action), false
 	case t == nil || r.Producer != t.producer && !isZombie:
@@ -166,7 +183,7 @@ func (v *Verifier) follow(id uint64, r txn.Pass, targets []uint64) (t *transacti
 		if t.targets == nil {
 			t = v.replace(id, map[uint64]bool{}, 0)
 		}
-		v.add(t, targets)
+		v.add(t, targets, false)
 	case txn.ActWrite, txn.ActCommitOffsets:
 		if r.ReportsEnd {
 			t.inFlight++
@@ -192,10 +209,10 @@ func (v *Verifier) replace(id uint64, targets map[uint64]bool, end txn.Action) *
 }
 
 // REQUIRES mu.
-func (v *Verifier) add(t *transaction, targets []uint64) {
+func (v *Verifier) add(t *transaction, targets []uint64, isAccepted bool) {
 	v.size -= len(t.targets)
 	for _, one := range targets {
-		t.targets[one] = true
+		t.targets[one] = t.targets[one] || isAccepted
 	}
 	v.size += len(t.targets)
 }

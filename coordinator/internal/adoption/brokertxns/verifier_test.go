@@ -33,13 +33,24 @@ func TestVerifier(t *testing.T) {
 		{on(txn.ActWrite, 0), 0, 0}, // the abort has not arrived yet
 		{on(txn.ActWrite, 0), 120, 120},
 		{on(txn.ActAddPartitions, 1), notAsked, 0},
+		{on(txn.ActAdded, 1), notAsked, 0},
 		{on(txn.ActWrite, 1), notAsked, 0},
 		{on(txn.ActWrite, 0), 120, 120},
 		{on(txn.ActWrite, 2), 31, 0}, // the account lacks a right
 		{offsets, 120, 120},
 		{txn.PassOf(txn.AddOffsets{AddOffsetsToTxnRequest: &kmsg.AddOffsetsToTxnRequest{Group: "g"}}), notAsked, 0},
+		{offsets, 90, 90}, // the broker has not accepted the group
+		{txn.Pass{Action: txn.ActAdded, Group: "g"}, notAsked, 0},
 		{offsets, notAsked, 0},
 		{on(txn.ActAddImplicit, 3), notAsked, 0},
+		{on(txn.ActAddPartitions, 1), notAsked, 0}, // a repetition
+		{on(txn.ActWrite, 1), notAsked, 0},
+		{txn.Pass{Action: txn.ActInit}, notAsked, 0}, // a new producer fences the old one
+		{on(txn.ActAdded, 1), notAsked, 0},           // a late response
+		{on(txn.ActAddPartitions, 4), notAsked, 0},   // the broker refuses it
+		{on(txn.ActWrite, 4), 90, 90},
+		{on(txn.ActAdded, 1), notAsked, 0},
+		{on(txn.ActWrite, 1), 90, 90},
 	} {
 		v.o.Coordinator = func(_ context.Context, _ entity.Name, req kmsg.Request) (kmsg.Response, error) {
 			question := &req.(*kmsg.AddPartitionsToTxnRequest).Transactions[0]
@@ -68,6 +79,7 @@ func TestDoubts(t *testing.T) {
 		{steps: "init add write answered abort"},
 		{steps: "add write answered commit add write answered abort"},
 		{steps: "init add write slow abort"},
+		{steps: "init add-group offsets answered commit"},
 		{steps: "init add write abort", doubt: all},
 		{steps: "init add write lost abort", doubt: all},
 		{steps: "init add write lost abort abort", doubt: all},
@@ -115,7 +127,7 @@ func TestDoubts(t *testing.T) {
 			passes := map[string]txn.Pass{
 				"init": {Action: txn.ActInit}, "add": {Action: txn.ActAddPartitions, Topics: topics}, "abort": {Action: txn.ActAbort}, "commit": {Action: txn.ActCommit},
 				"write": {Action: txn.ActWrite, Topics: topics, ReportsEnd: true}, "unreported": {Action: txn.ActWrite, Topics: topics},
-				"offsets": {Action: txn.ActCommitOffsets, Group: "g", ReportsEnd: true},
+				"add-group": {Action: txn.ActAddOffsets, Group: "g"}, "offsets": {Action: txn.ActCommitOffsets, Group: "g", ReportsEnd: true},
 			}
 			for step := range strings.FieldsSeq(c.steps) {
 				switch step {
