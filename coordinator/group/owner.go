@@ -61,7 +61,7 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 	switch r := r.(type) {
 	case ownership.Ask:
 		switch {
-		case r.Claim && r.Guard && resp.(ownership.Answer).Owner == ownership.Broker:
+		case resp.(ownership.Answer).Owner == ownership.Broker && e.own.BeginsGuard(r.Question):
 			m.setGuard(e, membercheck.Guard{IsOn: true}, out)
 		case r.Passage == nil || r.Passage.Outcome != history.Accepted:
 		case e.isGuarded():
@@ -70,7 +70,7 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 			m.notePassage(e)
 		}
 	case ownership.Learn:
-		if e.isGuarded() && e.own.WasNew() { // the broker no longer has the group
+		if e.isGuarded() && (e.own.WasNew() || e.own.NeedsGuard()) { // the broker no longer has the group
 			m.setGuard(e, membercheck.Guard{}, out)
 			m.checked.Forget(e.id)
 		}

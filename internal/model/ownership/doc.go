@@ -32,8 +32,11 @@
 //
 // # Guarded groups
 //
-// Only the broker can coordinate a streams group. The operator has not chosen to leave such a group to the broker, so
-// kcoord keeps checking that its transactional commits name a member. A record with the label [Guard] marks the group. The
+// Some groups stay with the broker although the operator has not chosen that. Only the broker can coordinate a streams group.
+// And a new group stays there if kcoord is too far behind the broker's log to rule out offsets that the broker's coordinator has
+// forgotten. kcoord keeps checking that the transactional commits of these groups name a member.
+//
+// A record with the label [Guard] marks such a group. It is durable before the broker gets the group's first change. The
 // record applies while the broker has the group, whatever its type. It ends when kcoord takes the group over, when an
 // operator gives the group back to the broker, or when the broker no longer has the group.
 //

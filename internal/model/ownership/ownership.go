@@ -59,9 +59,16 @@ type Question struct {
 	// Guard has an effect only if Claim is set too. The broker then owns the group, but kcoord keeps checking that the group's
 	// transactional commits name a member.
 	Guard bool
+	// MayCreate is set before kcoord forwards a request that may create the group at the broker. See Learn.NeedsGuard.
+	MayCreate bool
 	// Commit is a transactional commit that the node must check before it forwards the commit to the broker, or nil. The check
-	// applies only to groups for which Guard was set.
+	// applies only to guarded groups.
 	Commit *Commit
+}
+
+// mayCreate also covers the questions of followers that do not know the field MayCreate.
+func (q Question) mayCreate() bool {
+	return q.MayCreate || q.Claim || q.Asker != "" || q.Passage != nil
 }
 
 // Commit is a transactional offset commit that names no current member of the group. The caller must first check the client's
@@ -95,7 +102,7 @@ type Answer struct {
 	// WasDrained means that the member in Question.Fenced was fenced because kcoord gave its group back to the broker, and not
 	// because of a duplicate instance.
 	WasDrained bool
-	// IsGuarded is the result of State.IsGuarded.
+	// IsGuarded is true if State.IsGuarded or State.NeedsGuard is.
 	IsGuarded bool
 	// Refusal is the error code for Question.Commit, or 0 if the commit may be forwarded to the broker.
 	Refusal int16

@@ -18,6 +18,9 @@ type Request interface {
 type Learn struct {
 	entity.Name
 	Answer
+	// NeedsGuard means that the broker's coordinator lacks the group, and gets it only because kcoord cannot rule out forgotten
+	// offsets yet. The group becomes guarded with the first request that may create it.
+	NeedsGuard bool
 }
 
 // Inspect asks for all that the state machine knows about the owner of a group or transactional id. The response is a Status.

@@ -64,6 +64,7 @@ type record struct {
 type outside struct {
 	Answer
 	at         time.Time // if Owner is Broker, the latest use of the group or id; otherwise when kcoord got the Answer
+	needsGuard bool      // see Learn.NeedsGuard
 	askers     map[string]time.Time
 	askerBytes int
 	prunedAt   time.Time
@@ -134,6 +135,18 @@ func (s *State) hasRecords() bool {
 // IsGuarded reports whether kcoord checks the transactional commits of a group although it does not store that group. See Guard.
 func (s *State) IsGuarded(has bool) bool {
 	return !has && s.move == nil && !s.hasRecords() && s.Record(Guard) != nil
+}
+
+// NeedsGuard reports whether the next request that may create the group at the broker makes it guarded. See Learn.NeedsGuard.
+func (s *State) NeedsGuard() bool { return s.outside != nil && s.outside.needsGuard }
+
+// BeginsGuard reports whether the machine must write the record Guard for a question that it has answered with Broker.
+func (s *State) BeginsGuard(q Question) bool {
+	if s.NeedsGuard() && q.mayCreate() {
+		s.outside.needsGuard = false // so that an operator can turn the guard off
+		return true
+	}
+	return q.Claim && q.Guard
 }
 
 // Size returns the memory of the state, in bytes.
@@ -255,11 +268,12 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 			s.outside.notePassage(now, r.Passage)
 		}
 		current.WasDrained = r.Fenced != nil && s.WasDrained(*r.Fenced)
-		current.IsGuarded = r.Kind == entity.Group && s.IsGuarded(has)
+		current.IsGuarded = r.Kind == entity.Group && s.IsGuarded(has) || s.NeedsGuard()
 		return current
 	case Learn:
 		if isOutside && current.Owner != Broker { // if the broker has become the owner meanwhile, a late Learn must not undo that
 			s.learn(now, r.Answer)
+			s.outside.needsGuard = r.NeedsGuard
 		}
 		return nil
 	case Inspect:

@@ -67,7 +67,7 @@ func (k *Call) Pass(q Question, forward func() (kmsg.Response, error)) (p Part, 
 	var resp kmsg.Response
 	var isClaimed bool
 	member := q.Asker
-	q.Asker = ""
+	q.Asker, q.MayCreate = "", true
 	err, isPassed := k.passAll([]Question{q}, func(_ []string, again []Question, before []ownership.Answer) (err error) {
 		if resp, err = forward(); err == nil && VerdictOf(resp) == Accepted {
 			again[0].Asker = member
