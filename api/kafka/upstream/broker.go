@@ -55,7 +55,10 @@ type Broker struct {
 	// Only Broker.run uses these fields.
 	second      *secondLink // link to a second broker, which may know more topics; see moveToBetter
 	neighbours  []string    // in sidecar mode: the addresses of the other live brokers
-	dispute     dispute
+	lists       slowLists
+	listLog     zerolog.Logger // writes one line a minute
+	newIDs      dispute
+	deletions   dispute
 	isReady     bool   // whether the channel ready is closed
 	hasCompared bool   // whether the first list of topics was compared with that of a second broker
 	tries       int    // number of attempts to refresh; the count stops once Broker.tried is closed
@@ -74,6 +77,7 @@ func Open(o Options) *Broker {
 		intervals: make(chan intervals, 1), changed: make(chan struct{}, 1),
 	}
 	b.topics.init(b)
+	b.listLog = o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
 	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
 	if o.HasNoClients {
 		b.denials.log = zerolog.Nop()
@@ -180,16 +184,18 @@ func (b *Broker) run(ctx context.Context) {
 	defer l.close()
 	b.second = b.newSecondLink()
 	defer b.second.close()
+	defer b.lists.stop()
 	// Clients wait for the first refresh, so try it more often.
 	tick := time.NewTicker(min(fastRefresh, b.o.Refresh))
 	defer tick.Stop()
-	fastLeft := 0
+	fastLeft, wasReady := 0, false
 	for refresh := true; ; {
-		if first := !b.isReady; refresh {
+		if refresh {
 			b.countTry(b.refresh(ctx, l)) // refresh logs its error; the next tick tries again
-			if first && b.isReady {
-				tick.Reset(b.o.Refresh)
-			}
+		}
+		if b.isReady && !wasReady {
+			wasReady = true
+			tick.Reset(b.o.Refresh)
 		}
 		select {
 		case <-ctx.Done():
@@ -209,6 +215,9 @@ func (b *Broker) run(ctx context.Context) {
 			refresh = false
 			b.o.Refresh, b.o.MaxAge = i.refresh, i.maxAge // only this goroutine reads them
 			tick.Reset(b.o.Refresh)
+		case list := <-b.lists.done:
+			refresh = false
+			b.endList(ctx, l, list)
 		case q := <-b.questions:
 			refresh = false
 			b.answer(ctx, l, append(takeQuestions(b.questions), q))

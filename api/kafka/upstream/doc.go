@@ -23,9 +23,9 @@
 //     answers a question for its name with UNKNOWN_TOPIC_OR_PARTITION. All responses must come from the same cluster,
 //     and other brokers must agree. A response does not count if it has lost __consumer_offsets, or if it is empty and the
 //     broker may have restarted.
-//   - Its name has another topic id than before, and the live brokers confirm that id. Until then the topic counts as
-//     missing. The old topic may have been deleted long ago: kcoord may have just started, and learned the old id from a
-//     broker that lags. So only offsets that do not belong to the new id are deleted.
+//   - Its name has another topic id than before, and the live brokers confirm that id: a majority answers, and none
+//     disagrees. Until then the topic counts as missing. The old topic may have been deleted long ago: kcoord may have just
+//     started, and learned the old id from a broker that lags. So only offsets that do not belong to the new id are deleted.
 //
 // Both tests can still be wrong, so the coordinator puts the offsets back if the topic returns with the same id.
 //
@@ -41,7 +41,8 @@
 // It calls Expect to tell the view about a stored topic that is absent. If a new topic has the name, Confirm shows whether the
 // brokers agree on the new id.
 //
-// One goroutine of the Broker sends all questions about topics, one after the other.
+// One goroutine of the Broker sends all questions about topics, one after the other. It also refreshes the list of all topics,
+// unless that list is slow. Then the list runs in the background, and less often (slow_lists.go).
 //
 // # The catalog
 //
@@ -55,7 +56,7 @@
 // In gateway mode any broker of the cluster can answer. But a broker can run and still be useless. Without a connection
 // to the controller, it gives no producer ids and never learns about new topics. So no question depends on a single
 // broker. A link stays with a broker while its responses help. After an error, a timeout or a useless response, it
-// continues with the next broker of the cluster.
+// continues with the next broker that is not known to be down.
 //
 // # Limits and quotas of the brokers
 //

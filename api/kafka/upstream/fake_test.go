@@ -38,6 +38,7 @@ type broker struct {
 	nodes      []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
 	throttle   time.Duration // how long a connection is not read after each response; set it before the first one
 	delay      time.Duration // how long it takes to respond
+	listDelay  time.Duration // how much longer a response about all topics takes
 	dropsDials bool          // a dial waits until its context ends
 	password   string        // empty: no SASL
 
@@ -124,7 +125,12 @@ func (b *broker) serve(nc net.Conn) {
 			return true
 		}
 		var delay time.Duration
-		b.with(func() { delay = b.delay })
+		b.with(func() {
+			delay = b.delay
+			if req, is := call.Request.(*kmsg.MetadataRequest); is && req.Topics == nil {
+				delay += b.listDelay
+			}
+		})
 		time.Sleep(delay)
 		if r, ok := resp.(kmsg.SetThrottleResponse); ok {
 			r.SetThrottle(int32(b.throttle.Milliseconds()))

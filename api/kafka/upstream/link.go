@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -53,8 +54,9 @@ type link struct {
 	backoff     loginBackoff
 
 	// Only used in gateway mode, in which the link can connect to any broker of the cluster.
-	addr    string          // address of the current broker, or of the one to try first
-	brokers func() []string // returns the addresses of all brokers; nil if there is only one
+	addr      string          // address of the current broker, or of the one to try first
+	brokers   func() []string // returns the addresses of all brokers; nil if there is only one
+	mayAnswer func(addr string) bool
 }
 
 // newLink returns a link that logs in with kcoord's account.
@@ -79,7 +81,7 @@ func (b *Broker) link() *link {
 func (b *Broker) anyLink() *link {
 	l := b.newLink(b.dialUpstream)
 	if b.gateway() {
-		l.brokers = b.addresses
+		l.brokers, l.mayAnswer = b.addresses, b.mayAnswer
 		l.dial = func(ctx context.Context) (nc net.Conn, err error) {
 			nc, l.addr, err = b.dialAny(ctx, l.addr, b.o.Account.TLS)
 			return nc, err
@@ -97,15 +99,15 @@ func (l *link) count() int {
 }
 
 // moveOn disconnects, so that the next request goes to another broker of the cluster, if there is one. Call it if a
-// broker has failed, or if its answer does not help.
+// broker has failed, or if its answer does not help. It skips the brokers that are known to be down, unless all are.
 func (l *link) moveOn() {
 	if l.nc == nil || l.brokers == nil {
 		return
 	}
 	l.close()
-	if all := startingWith(l.addr, l.brokers()); len(all) > 1 {
-		l.addr = all[1]
-	}
+	ring := startingWith(l.addr, l.brokers())
+	ring = append(slices.Clone(ring[1:]), l.addr)
+	l.addr = ring[max(0, slices.IndexFunc(ring, l.mayAnswer))]
 }
 
 func ignoreVersions(*kmsg.ApiVersionsResponse) {}
@@ -291,6 +293,8 @@ func (l *link) timeoutOf(req kmsg.Request) time.Duration {
 	timeout := l.timeout
 	if req.Key() == kmsg.WriteTxnMarkers.Int16() {
 		timeout = markerTimeout
+	} else if metadata, is := req.(*kmsg.MetadataRequest); is && metadata.Topics == nil {
+		timeout = listTimeout
 	}
 	return timeout + max(0, l.throttle-time.Since(l.usedAt))
 }

@@ -180,6 +180,20 @@ func (n *Node) check(ctx context.Context, l *link) {
 	}
 }
 
+// mayAnswer returns false if the broker at an address has failed its latest check. Only a gateway makes these checks.
+func (b *Broker) mayAnswer(addr string) bool {
+	for _, id := range b.Live() {
+		n := b.Node(id)
+		n.mu.Lock()
+		isDown := n.addr == addr && n.down != nil
+		n.mu.Unlock()
+		if isDown {
+			return false
+		}
+	}
+	return true
+}
+
 // dialAny connects to any broker of the cluster. If the argument first is an address, dialAny tries it before all
 // others. It also returns the address of the broker that it has connected to.
 func (b *Broker) dialAny(ctx context.Context, first string, tls Handshake) (net.Conn, string, error) {

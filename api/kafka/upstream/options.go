@@ -70,7 +70,7 @@ type Options struct {
 	Refresh time.Duration
 	// MaxAge is how long kcoord keeps using its cached topics while the broker cannot be reached. Default: 5 min.
 	MaxAge time.Duration
-	// Timeout limits each connection attempt and each request to a broker. Default: 3 s.
+	// Timeout limits each connection attempt and each request to a broker, except markers and lists of all topics. Default: 3 s.
 	Timeout time.Duration
 	// OnDeleted is called in its own goroutine when topics have been deleted. The map's keys are their names. Each value is the
 	// id of a new topic with the same name, or zero if there is none. If OnDeleted returns an error, it is called again one

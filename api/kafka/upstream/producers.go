@@ -24,6 +24,9 @@ func (m *Markers) Survey(ctx context.Context, only txn.Topics) (marker.Survey, e
 		names = append(names, txn.NameAtBroker(t.Name))
 	}
 	m.routing.Lock()
+	if only == nil {
+		m.routes.versionsAt = time.Time{} // send ApiVersions first, so that a broker that hangs fails long before listTimeout
+	}
 	resp, err := m.metadata(ctx, names)
 	m.routing.Unlock()
 	if err != nil {

@@ -32,7 +32,7 @@ type question struct {
 
 // Ask asks the broker for topics. If it returns nil, the methods Asked and AskedID then return the topics as they were at some
 // time after Ask was called. The exception is a call with more than maxNamed topics, which is answered from a list that may be up
-// to maxListAge old. Errors wrap ErrUnavailable.
+// to maxListAge old, or older if lists are slow. Errors wrap ErrUnavailable.
 //
 // Ask waits at most Options.Timeout, even if a broker hangs, because a client's heartbeats wait behind the request that calls
 // Ask.
@@ -89,7 +89,11 @@ func (b *Broker) answerFromList(ctx context.Context, l *link, q *question) error
 		maxAge = min(maxAge, listPauses*b.topics.refreshTook)
 	}
 	if !b.topics.isCurrent() || time.Since(b.topics.refreshed) > maxAge {
-		if err := b.refresh(ctx, l); err != nil {
+		err := b.refresh(ctx, l)
+		if err == nil && b.lists.areSlow() && !b.topics.isCurrent() {
+			err = errNoList
+		}
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 	}

@@ -19,8 +19,9 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
-// TestRecreatedTopics deletes a topic and creates it again, while brokers lag or are silent, and coordinators restart or are
-// elected. No fetch may return an offset of another topic, or miss an acknowledged commit for the current one.
+// TestRecreatedTopics deletes a topic and creates it again, while brokers lag, are silent or list their topics slowly, and
+// coordinators restart or are elected. No fetch may return an offset of another topic, or miss an acknowledged commit for the
+// current one.
 //
 // Like Kafka's coordinator, kcoord cannot know better if only outdated brokers answer. So no broker is silent while one lags.
 func TestRecreatedTopics(t *testing.T) {
@@ -41,7 +42,7 @@ func TestRecreatedTopics(t *testing.T) {
 				synctest.Wait()
 			}
 			w.heal()
-			time.Sleep(time.Minute)
+			time.Sleep(2 * time.Minute)
 			if !w.fetch() {
 				t.Fatal("the consumer still waits, although all brokers have recovered")
 			}
@@ -115,10 +116,11 @@ func (w *recreatedWorld) close() {
 	for _, b := range w.fleet {
 		b.hangUp()
 	}
+	time.Sleep(listTimeout) // until the brokers have ended their lists
 }
 
 func (w *recreatedWorld) step() {
-	steps := []string{"fetch", "commit", "recreate", "wait", "fetch", "commit", "lag", "silence", "heal", "delete", "restart", "elect", "reconnect"}
+	steps := []string{"fetch", "commit", "recreate", "wait", "fetch", "commit", "lag", "silence", "heal", "delete", "restart", "elect", "reconnect", "lists"}
 	switch rapid.SampledFrom(steps).Draw(w.t, "step") {
 	case "fetch":
 		w.fetch()
@@ -133,6 +135,9 @@ func (w *recreatedWorld) step() {
 		w.create()
 	case "wait":
 		time.Sleep(rapid.SampledFrom([]time.Duration{300 * time.Millisecond, 4 * time.Second, 45 * time.Second}).Draw(w.t, "time"))
+	case "lists":
+		delay := rapid.SampledFrom([]time.Duration{0, 2 * time.Second, 4 * time.Second}).Draw(w.t, "delay")
+		w.fleet.each(func(b *broker) { b.listDelay = delay })
 	case "heal":
 		w.heal()
 	case "lag":

@@ -13,15 +13,11 @@ import (
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
-// refresh gets all topics and updates the view.
+// refresh checks that the broker answers, and updates the view with the list of all topics. If that list is slow, refresh does
+// not wait for it. It then fails with errNoList until the view has got its first list.
 func (b *Broker) refresh(ctx context.Context, l *link) error {
 	start := b.topics.startRefresh()
-	var names []string // nil requests all topics
-	if b.o.WithoutTopics {
-		names = []string{}
-	}
-	l.versionsAt = time.Time{} // expire the cached ApiVersions response, so that the features that clients see are refreshed too
-	resp, err := l.metadata(ctx, names, nil)
+	resp, isList, err := b.listOrBrokers(ctx, l)
 	switch {
 	case err != nil:
 	case len(resp.Brokers) == 0:
@@ -31,6 +27,7 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	}
 	if err != nil {
 		l.moveOn()
+		b.lists.stop()
 		if b.topics.setDown(time.Now(), err) && ctx.Err() == nil {
 			b.logDown(err)
 		}
@@ -42,8 +39,22 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 		b.current.Store(&at)
 	}
 	b.refreshAuthorizer(ctx, l)
+	if wasDown := b.topics.setUp(); wasDown && b.isReady {
+		b.o.Log.Info().Str("broker", b.logName()).Msg("the broker responds again")
+	}
+	if isList {
+		return b.applyList(ctx, l, resp, start)
+	}
+	b.startList(ctx, l)
+	if !b.isReady {
+		return errNoList
+	}
+	return nil
+}
+
+// applyList updates the view with a response about all topics, and reports the deleted ones.
+func (b *Broker) applyList(ctx context.Context, l *link, resp *kmsg.MetadataResponse, start refreshStart) error {
 	b.confirmReplaced(ctx, l, resp)
-	wasDown := b.isReady && b.Down() != nil
 	replaced, suspects := b.topics.updateAll(resp, time.Now(), start)
 	b.topics.refreshTook = time.Since(start.at)
 	if b.gateway() && !b.hasCompared { // compare with a second broker once, so that the first catalog of topics does not come from a lagging broker
@@ -53,9 +64,6 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 		}
 	}
 	b.topics.publishCatalog()
-	if wasDown {
-		b.o.Log.Info().Str("broker", b.logName()).Msg("the broker responds again")
-	}
 	b.reportDeleted(ctx, replaced, "topics were deleted and created again")
 	if len(suspects) > 0 {
 		b.confirmDeleted(ctx, l, resp.Brokers, suspects)
@@ -86,11 +94,11 @@ var errNoBrokers = errors.New("upstream: the Metadata response contains no broke
 func (b *Broker) confirmDeleted(ctx context.Context, l *link, brokers []kmsg.MetadataResponseBroker, suspects []string) {
 	suspects = suspects[:min(len(suspects), maxNamed)] // the next refresh confirms the others
 	if b.gateway() {
-		absent := b.absentEverywhere(ctx, suspects)
-		if len(absent) < len(suspects) { // this broker may lag, so refresh from another one next
-			l.moveOn()
+		absent := map[string][16]byte{}
+		for _, name := range suspects {
+			absent[name] = [16]byte{}
 		}
-		suspects = absent
+		suspects = slices.Sorted(maps.Keys(b.confirm(ctx, l, &b.deletions, brokers, absent)))
 	} else {
 		suspects = b.absentAtNeighbour(ctx, brokers, suspects)
 	}

@@ -3,11 +3,9 @@ package upstream
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -71,40 +69,6 @@ func (t *Topics) hasNewTopics(resp *kmsg.MetadataResponse) bool {
 		}
 		return known.ID == topic.ID && known.Partitions < topic.Partitions
 	})
-}
-
-// askEach asks the brokers at some addresses for topics, and checks each response. It stops at the first error.
-func (b *Broker) askEach(ctx context.Context, addrs, names []string, check func(*kmsg.MetadataResponse) error) error {
-	for _, addr := range addrs {
-		l := b.linkTo(addr)
-		resp, err := l.metadata(ctx, names, nil)
-		l.close()
-		if err == nil {
-			err = check(resp)
-		}
-		if err != nil {
-			return fmt.Errorf("upstream: broker %s: %w", addr, err)
-		}
-	}
-	return nil
-}
-
-// absentEverywhere returns the topics in names that every live broker reports as unknown. If any broker fails to answer, the
-// result is empty.
-func (b *Broker) absentEverywhere(ctx context.Context, names []string) []string {
-	left := slices.Clone(names)
-	err := b.askEach(ctx, b.liveAddresses(), names, func(resp *kmsg.MetadataResponse) error {
-		left = slices.DeleteFunc(left, func(name string) bool {
-			return !slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
-				return t.Topic != nil && *t.Topic == name && t.ErrorCode == kerr.UnknownTopicOrPartition.Code
-			})
-		})
-		return nil
-	})
-	if err != nil {
-		return nil
-	}
-	return left
 }
 
 // neighbourWait limits how long kcoord waits for a second broker to confirm that topics are missing. It is short, because the

@@ -19,15 +19,20 @@ func TestConfirm(t *testing.T) {
 		}
 		f[2].with(func() { f[2].topics["b"] = Topic{"b", id(3), 1} })
 		f[3].with(func() { f[3].down = true })
-		if got, err := topics.Confirm(t.Context(), ids); !maps.Equal(got, map[string][16]byte{"a": id(1)}) {
-			t.Errorf("the brokers agree only about topic a, but got %v, %v", got, err)
+		for _, view := range []*Topics{topics, gateway} {
+			if got, err := view.Confirm(t.Context(), ids); !maps.Equal(got, map[string][16]byte{"a": id(1)}) {
+				t.Errorf("the brokers agree only about topic a, but got %v, %v", got, err)
+			}
 		}
-		if got, err := gateway.Confirm(t.Context(), ids); err == nil {
-			t.Errorf("a gateway has confirmed %v without all brokers", got)
+		f[2].with(func() { f[2].topics["no id"] = Topic{Name: "no id", Partitions: 1} })
+		if got, err := gateway.Confirm(t.Context(), map[string][16]byte{"no id": {}, "none": {}}); !maps.Equal(got, map[string][16]byte{"none": {}}) {
+			t.Errorf("only one topic is absent at all brokers, but got %v, %v", got, err)
 		}
 		f[2].with(func() { f[2].down = true })
-		if got, err := topics.Confirm(t.Context(), ids); err == nil {
-			t.Errorf("one of three brokers confirmed %v", got)
+		for _, view := range []*Topics{topics, gateway} {
+			if got, err := view.Confirm(t.Context(), ids); err == nil {
+				t.Errorf("one of three brokers confirmed %v", got)
+			}
 		}
 	})
 }

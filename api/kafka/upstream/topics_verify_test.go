@@ -207,12 +207,21 @@ func TestTopicIsRecreatedBetweenRefreshes(t *testing.T) {
 		},
 		"one broker is down, but still listed": func(w *offsetsWorld) {
 			w.fleet.down(1, true)
+			w.expect(0, -1)
+		},
+		"one broker hangs, but is still listed": func(w *offsetsWorld) {
+			w.fleet[2].with(func() { w.fleet[2].hangs = true })
+			w.expect(0, -1)
+		},
+		"two brokers are down, but still listed": func(w *offsetsWorld) {
+			w.fleet.down(1, true)
+			w.fleet.down(2, true)
 			w.expectRetry(w.fetch(0))
 			w.expectRetry(w.fetch(0))
 			if err := w.topics.Verify(w.Context(), []string{"other"}); err != nil {
 				w.Errorf("another topic is blocked too: %v", err)
 			}
-			w.fleet.each(func(b *broker) { b.nodes = []int32{2, 3} })
+			w.fleet.each(func(b *broker) { b.nodes = []int32{3} })
 			w.expect(0, -1)
 		},
 		"one broker hangs": func(w *offsetsWorld) {

@@ -89,9 +89,8 @@ func (t *Topics) updateAll(resp *kmsg.MetadataResponse, now time.Time, start ref
 			t.hide(name)
 		}
 	}
-	t.refreshed, t.stale, t.down = now, false, nil
+	t.refreshed, t.stale = now, false
 	t.changes.noteRefresh(start)
-	t.verification.isSuspended = false
 	clear(t.verification.askedAt)
 
 	t.listing = listing{connection: t.connections, isEmpty: len(present) == 0, hasOffsetsTopic: present[txn.OffsetsTopic]}
@@ -170,6 +169,15 @@ func (t *Topics) deletingAmong(names []string) (unknown unknownTopics) {
 		}
 	}
 	return unknown
+}
+
+// setUp records that a broker has answered a refresh.
+func (t *Topics) setUp() (wasDown bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	wasDown = t.down != nil
+	t.down, t.verification.isSuspended = nil, false
+	return wasDown
 }
 
 // setDown stores the error of a failed refresh, and reports whether to log it. It returns true for the first error after a
