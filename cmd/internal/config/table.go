@@ -131,7 +131,7 @@ func ownKeys() []Key {
 		duration("shutdown.timeout.ms", 10_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.ShutdownTimeout },
 			"How long kcoord waits for requests in flight after SIGTERM or SIGINT. A second signal ends the process at once."),
 		duration("topics.refresh.interval.ms", 1_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsRefresh },
-			"How often kcoord asks the broker for its list of topics. The default of `kcoord watch` is 5000."),
+			"How often kcoord asks the broker for its list of topics. It asks less often if the list takes more than a second. The default of `kcoord watch` is 5000."),
 		duration("topics.max.age.ms", 300_000, 10, maxInt32, func(c *Config) *time.Duration { return &c.TopicsMaxAge },
 			"How long kcoord uses the last list of topics to check commits while the broker cannot be reached."),
 		integer("group.members.max.bytes", 256<<20, 1<<20, math.MaxInt, func(c *Config) *int { return &c.Group.MaxMemberBytes },
