@@ -24,9 +24,10 @@ import (
 // namedOwners gives the broker the names that begin with "broker". Those that begin with "unknown" have no owner.
 type namedOwners struct {
 	*recordingCoordinator
-	stamp   atomic.Uint64
-	isTaken atomic.Bool // kcoord has taken the broker's names
-	account cluster.Brokers
+	stamp    atomic.Uint64
+	isTaken  atomic.Bool // kcoord has taken the broker's names
+	account  cluster.Brokers
+	creating atomic.Int64 // counts the questions with MayCreate
 }
 
 func (*namedOwners) Has(entity.Name) bool       { return false }
@@ -44,6 +45,9 @@ func (a fakeAccount) Coordinator(_ context.Context, name entity.Name, req kmsg.R
 
 func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
 	for _, q := range questions {
+		if q.MayCreate {
+			o.creating.Add(1)
+		}
 		a := ownership.Answer{Owner: ownership.Kcoord}
 		if strings.HasPrefix(q.ID, "broker") && !o.isTaken.Load() {
 			a = ownership.Answer{Owner: ownership.Broker, Stamp: ownership.Stamp(o.stamp.Load())}

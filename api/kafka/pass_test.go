@@ -389,3 +389,21 @@ func TestListingsOfTransactionsAreMerged(t *testing.T) {
 		t.Errorf("an incomplete listing has no error: %+v", got)
 	}
 }
+
+// A group that stays with the broker gets its guard before the broker creates it.
+func TestJoinIsAnnouncedBeforeItIsForwarded(t *testing.T) {
+	s := newPassServer(t, passOptions{})
+	do[kmsg.Response](s.client(), 5, &kmsg.DescribeGroupsRequest{Groups: []string{"broker"}})
+	if s.owners.creating.Load() != 0 {
+		t.Error("a DescribeGroups may create a group")
+	}
+	s.answer(kmsg.JoinGroup, func(kmsg.Request) kmsg.Response {
+		if s.owners.creating.Load() == 0 {
+			t.Error("the shard does not know that the request may create the group")
+		}
+		return &kmsg.JoinGroupResponse{ErrorCode: kerr.MemberIDRequired.Code}
+	})
+	if resp := do[kmsg.Response](s.client(), 5, &kmsg.JoinGroupRequest{Group: "broker"}); !hasCode(resp, kerr.MemberIDRequired) {
+		t.Errorf("the response is not the broker's: %+v", resp)
+	}
+}
