@@ -16,7 +16,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/model/entity"
-	"github.com/kcoord/kcoord/internal/model/membercheck"
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
@@ -122,9 +121,6 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 	if err == nil && c.IsQuarantined {
 		err = errQuarantined
 	}
-	if err == nil && c.HeldBy != nil {
-		err = s.goBack(id, c.HeldBy, c.Offsets)
-	}
 	if err != nil {
 		return mirror.Group{}, err
 	}
@@ -146,19 +142,6 @@ func (s mirrorStore) Read(id string) (mirror.Group, error) {
 		}
 	}
 	return g, nil
-}
-
-// goBack lowers the offsets that the mirror is about to copy to the broker, for a group with refused commits. It sets them to
-// their values from before the refusals. The current offsets could make a consumer skip records. kcoord withholds them from
-// consumers, but the broker would hand them out.
-func (s mirrorStore) goBack(id string, held *membercheck.Record, offsets []group.OffsetChange) error {
-	earlier, err := s.n.OffsetsBeforeRefusals(s.n.ctx, id, held)
-	for i, o := range offsets {
-		if back := max(held.WayBack(entity.PartitionOf(o.Topic, o.Partition), o.New, earlier), 0); back < o.New {
-			offsets[i] = group.OffsetChange{Topic: o.Topic, Partition: o.Partition, New: back, LeaderEpoch: -1}
-		}
-	}
-	return err
 }
 
 // Committing returns the committed transactions that still lack some of their markers. It first asks the shards, and then reads

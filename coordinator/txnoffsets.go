@@ -108,14 +108,7 @@ func (n *Node) commitPending(r TxnCommit, reply func(group.TxnCommitted, error))
 			return
 		}
 		n.workers.run(workerKey{n.groups.Partition(r.Group), r.Group}, func() {
-			n.Txn(refused, func(resp txn.Response, _ error) {
-				if done.Legacy != group.LegacyDenied {
-					reply(done, err)
-					return
-				}
-				noted, _ := resp.(txn.RefusalNoted)
-				go func() { reply(done, n.beginRefusal(r, noted.Since, time.Time{})) }()
-			})
+			n.Txn(refused, func(txn.Response, error) { reply(done, err) })
 		})
 	})
 }

@@ -155,7 +155,7 @@ groups:
           severity: critical
         annotations:
           summary: "kcoord refuses the transactional commits of group {{ $labels.consumergroup | reReplaceAll `[\\x60[:cntrl:]]` `?` }}."
-          description: "`kcoord groups describe GROUP` names the client and the cause. If it says that the group is held, consumers wait for their offsets: stop the application, and run `kcoord groups cure GROUP`."
+          description: "`kcoord groups describe GROUP` names the client and the cause. If the group needs a cure, its consumers may wait for their offsets: stop the refused application, and run `kcoord groups cure GROUP`."
 
       - alert: KcoordGroupAccident # one for each group, or one for more than ten; the counter stands in with metrics.group.lag=off
         expr: >-
@@ -167,7 +167,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ with $labels.consumergroup }}Group {{ . | reReplaceAll `[\\x60[:cntrl:]]` `?` }} has{{ else }}Groups on {{ $labels.instance }} have{{ end }} a finding of the kind {{ $labels.kind }}."
-          description: "`kcoord status` shows the change, and the command that undoes it. If you accept the change, run `kcoord groups dismiss GROUP`. For went-past-refused, cure the group instead."
+          description: "`kcoord status` shows the change, and the command that undoes it. If you accept the change, run `kcoord groups dismiss GROUP`."
 
       - alert: KcoordWatchIncomplete
         expr: kcoord_watch_complete == 0

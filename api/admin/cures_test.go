@@ -47,10 +47,22 @@ func (w *cureTest) start() {
 	w.producer = w.txn(init).(*kmsg.InitProducerIDResponse)
 }
 
-// startAt starts the application with an offset in orders-0.
-func (w *cureTest) startAt(offset int64) {
+// startAt starts the application with a plain offset in orders-0. It returns a time between that commit and the application's own.
+func (w *cureTest) startAt(offset int64) time.Time {
 	w.commit("g", 0, offset)
-	w.start()
+	nextMillisecond()
+	defer w.start()
+	return time.Now()
+}
+
+// commitAsMember commits an offset of orders in a member's transaction.
+func (w *cureTest) commitAsMember(partition int32, offset int64) {
+	member := w.join("g")
+	described := ask[group.Observed](w.t, w.node, group.Observe{Group: "g"})
+	app := &refusedApp{harness: w.harness, producer: 7}
+	app.positions[partition] = offset - 1
+	app.send(partition, member, described.Generation)
+	w.leave("g", member)
 }
 
 // fetch returns the offset that a consumer gets for orders-0, or its error.
@@ -127,49 +139,55 @@ func TestCureIsOnlyForTheTopicOfItsPlan(t *testing.T) {
 }
 
 func TestCureSetsOffsets(t *testing.T) {
-	orders := []*adminpb.TopicPartitions{{Topic: "orders"}}
+	const now = -1 // stands for the time at which the application started
 	goBack, keep := &adminpb.PlanCureRequest{Choice: "go-back"}, &adminpb.PlanCureRequest{Choice: "keep"}
+	toStart := func() *adminpb.PlanCureRequest {
+		return &adminpb.PlanCureRequest{Choice: "go-back", Start: &adminpb.PlanCureRequest_Timestamp{Timestamp: now}}
+	}
+	var started time.Time
 	for name, c := range map[string]struct {
 		before        func(*cureTest)
 		req           *adminpb.PlanCureRequest
 		want, warning string
 	}{
-		"a new group": {func(w *cureTest) { w.refuse(8) }, &adminpb.PlanCureRequest{Partitions: orders}, "orders-0=2 orders-1=0 ", ""},
+		"a new group": {func(w *cureTest) { w.refuse(8) }, &adminpb.PlanCureRequest{}, "orders-0=2 orders-1=0 ", "name them with --topic"},
 		"a new group that starts at the end": {
-			func(w *cureTest) { w.refuse(8) }, &adminpb.PlanCureRequest{Partitions: orders, Start: &adminpb.PlanCureRequest_Latest{Latest: true}},
-			"orders-0=10 orders-1=10 ", "past the refused records of orders-0,",
+			func(w *cureTest) { w.refuse(8) }, &adminpb.PlanCureRequest{Start: &adminpb.PlanCureRequest_Latest{Latest: true}},
+			"orders-0=10 orders-1=10 ", "will not read their refused records",
 		},
 		"further input": {
-			func(w *cureTest) { w.startAt(4); w.refuse(8) },
-			&adminpb.PlanCureRequest{Partitions: []*adminpb.TopicPartitions{{Topic: "empty"}, {Topic: "orders", Partitions: []int32{0}}}}, "empty-0=0 orders-0=4 ", "",
+			func(w *cureTest) { w.commitAsMember(0, 4); w.refuse(8) },
+			&adminpb.PlanCureRequest{Partitions: []*adminpb.TopicPartitions{{Topic: "empty"}}}, "empty-0=0 orders-0=4 orders-1=0 ", "",
 		},
-		"the way back is before the log": {func(w *cureTest) { w.startAt(1); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
-		"an auto-commit afterwards": {
+		"the offset is before the log":      {func(w *cureTest) { w.commitAsMember(0, 1); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
+		"the operator keeps a plain offset": {func(w *cureTest) { w.startAt(4); w.refuse(8) }, keep, "orders-0=4 orders-1=0 ", "past the refused"},
+		"no time is named":                  {func(w *cureTest) { w.startAt(4); w.commit("g", 0, 8); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
+		"an offset of a transaction stays": {
+			func(w *cureTest) { w.startAt(4); w.commitAsMember(1, 7); w.refuse(8) }, goBack, "orders-0=2 orders-1=7 ", "",
+		},
+		"auto-commits before the producer's start": {
 			func(w *cureTest) {
-				w.commit("g", 1, 5)
-				w.startAt(4)
+				w.commit("g", 1, 3)
+				started = w.startAt(4)
+				w.commit("g", 0, 5)
+				w.commit("g", 1, 6)
+				w.start()
 				w.refuse(8)
-				w.commit("g", 0, 8)
-				w.commit("g", 1, 9)
-			}, goBack, "orders-0=4 orders-1=5 ", "as an auto-commit does",
+			}, toStart(), "orders-0=4 orders-1=3 ", "",
 		},
-		"the operator keeps it": {func(w *cureTest) { w.startAt(4); w.refuse(8); w.commit("g", 0, 8) }, keep, "orders-0=8 orders-1=0 ", "past the refused"},
-		"an auto-commit before the transaction": {
-			func(w *cureTest) { w.startAt(4); w.commit("g", 0, 8); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+		"an auto-commit of a topic that was only polled": {
+			func(w *cureTest) { w.startAt(4); w.commitTo("g", "empty", 0, 3); w.refuse(8) }, goBack, "empty-0=0 orders-0=2 orders-1=0 ", "",
 		},
-		"auto-commits between the polls for one transaction": {
-			func(w *cureTest) { w.startAt(4); w.commit("g", 0, 5); w.commit("g", 0, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
-		},
-		"an auto-commit of a partition that was only polled": {
-			func(w *cureTest) { w.commit("g", 1, 3); w.startAt(4); w.commit("g", 1, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=3 ", "records can repeat",
-		},
-		"an auto-commit during the transaction": {
-			func(w *cureTest) { w.startAt(4); w.begin(); w.commit("g", 0, 6); w.refuse(8) }, goBack, "orders-0=4 orders-1=0 ", "records can repeat",
+		"plain offsets of another topic need no choice": {
+			func(w *cureTest) { w.commitTo("g", "empty", 0, 3); w.refuse(8) }, &adminpb.PlanCureRequest{}, "empty-0=3 orders-0=2 orders-1=0 ", "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newCureTest(t)
 			c.before(w)
+			if c.req.GetTimestamp() == now {
+				c.req.Start = &adminpb.PlanCureRequest_Timestamp{Timestamp: started.UnixMilli()}
+			}
 			plan := w.plan(c.req)
 			w.expectApply(plan, codes.OK)
 			if got := w.offsets("g"); got != c.want || !strings.Contains(fmt.Sprint(plan.Warnings), c.warning) {
@@ -182,34 +200,9 @@ func TestCureSetsOffsets(t *testing.T) {
 	}
 }
 
-func TestCureEndsTheHold(t *testing.T) {
-	for choice, want := range map[string]string{"go-back": "4", "keep": "6"} {
-		w := newCureTest(t)
-		w.startAt(4)
-		w.commit("g", 0, 6) // orders-1 has no offset, so both choices change one
-		reader := w.join("g")
-		w.refuse(8)
-		if _, err := w.cures.PlanCure(t.Context(), &adminpb.PlanCureRequest{Group: "g", Choice: choice}); status.Code(err) != codes.FailedPrecondition {
-			t.Errorf("a cure under a member that has got its offsets: %v", err)
-		}
-		w.leave("g", reader)
-		w.join("g")
-		if got := w.fetch(); got != "COORDINATOR_LOAD_IN_PROGRESS" || w.offsets("g") != "orders-0=6 " {
-			t.Errorf("a consumer gets %s, and the list has %q", got, w.offsets("g"))
-		}
-		plan := w.plan(&adminpb.PlanCureRequest{Choice: choice})
-		w.expectApply(plan, codes.OK)
-		if got := w.fetch(); got != want || !strings.Contains(fmt.Sprint(plan.Warnings), "members wait for their offsets") {
-			t.Errorf("the member that has waited gets %s, after the plan %v", got, plan)
-		}
-	}
-}
-
 func TestCureKeepsOffsetsUnderReaders(t *testing.T) {
 	w := newCureTest(t)
-	w.commit("g", 1, 3)
-	w.startAt(4)
-	w.commit("g", 0, 6)
+	w.startAt(6)
 	w.join("g")
 	w.refuse(8)
 	for _, choice := range []string{"", "go-back"} {
@@ -223,7 +216,7 @@ func TestCureKeepsOffsetsUnderReaders(t *testing.T) {
 	}
 	plan := w.plan(&adminpb.PlanCureRequest{Choice: "keep"})
 	w.expectApply(plan, codes.OK)
-	if got := w.fetch(); got != "6" || len(plan.Changes) > 0 || w.begin() == 0 {
+	if got := w.fetch(); got != "6" || len(plan.Changes) != 1 || w.offsets("g") != "orders-0=6 orders-1=0 " || w.begin() == 0 {
 		t.Errorf("a consumer gets %s, or the producer is not fenced, after the plan %v", got, plan)
 	}
 }
@@ -231,10 +224,10 @@ func TestCureKeepsOffsetsUnderReaders(t *testing.T) {
 // TestCureHasOneEvent includes the cures that move no offset, with and without readers.
 func TestCureHasOneEvent(t *testing.T) {
 	for _, c := range []struct {
-		choice              string
-		isPassed, hasReader bool
-		changes             int
-	}{{"", false, false, 0}, {"keep", false, true, 0}, {"go-back", true, false, 1}} {
+		choice    string
+		hasReader bool
+		changes   int
+	}{{"keep", false, 0}, {"keep", true, 0}, {"go-back", false, 2}} {
 		w := newCureTest(t)
 		w.commit("g", 1, 3)
 		w.startAt(4)
@@ -242,9 +235,6 @@ func TestCureHasOneEvent(t *testing.T) {
 			w.join("g")
 		}
 		w.refuse(8)
-		if c.isPassed {
-			w.commit("g", 0, 8)
-		}
 		w.expectApply(w.plan(&adminpb.PlanCureRequest{Choice: c.choice}), codes.OK)
 		events, err := w.node.GroupHistory(t.Context(), "g", history.Query{})
 		events = slices.DeleteFunc(events, func(e history.Event) bool { return e.Origin() != history.Cured })
@@ -256,7 +246,6 @@ func TestCureHasOneEvent(t *testing.T) {
 
 func TestCureFencesAndAdvises(t *testing.T) {
 	w := newCureTest(t)
-	w.startAt(4)
 	w.refuse(8)
 	plan := w.plan(&adminpb.PlanCureRequest{})
 	if got := fmt.Sprint(plan.TransactionalIds, plan.NextSteps); !strings.Contains(got, "[pay-1]") || !strings.Contains(got, `aiokafka, which cannot name a member. So exempt the group: add "g=allow"`) {
@@ -299,18 +288,18 @@ func TestCureIsRefused(t *testing.T) {
 		before, meanwhile func(*cureTest)
 		want              codes.Code
 	}{
-		"it needs a choice":     {before: func(w *cureTest) { w.commit("g", 0, 8) }, want: codes.InvalidArgument},
+		"it needs a choice":     {before: func(w *cureTest) { w.commit("g", 1, 8) }, want: codes.InvalidArgument},
 		"a member has joined":   {meanwhile: func(w *cureTest) { w.join("g") }, want: codes.FailedPrecondition},
 		"another refusal":       {meanwhile: func(w *cureTest) { w.refuse(9) }, want: codes.FailedPrecondition},
-		"an offset has changed": {meanwhile: func(w *cureTest) { w.commit("g", 0, 8) }, want: codes.FailedPrecondition},
+		"an offset has changed": {meanwhile: func(w *cureTest) { w.commitAsMember(0, 8) }, want: codes.FailedPrecondition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newCureTest(t)
-			w.startAt(4)
-			w.refuse(8)
+			w.commitAsMember(0, 4)
 			if c.before != nil {
 				c.before(w)
 			}
+			w.refuse(8)
 			plan := w.plan(&adminpb.PlanCureRequest{})
 			if c.meanwhile != nil {
 				c.meanwhile(w)

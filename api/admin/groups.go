@@ -46,6 +46,9 @@ func (g *groups) DeleteGroup(ctx context.Context, req *adminpb.DeleteGroupReques
 	if err != nil {
 		return nil, err
 	}
+	if deleted.NeedsCure {
+		return nil, plans.NeedsCure(id)
+	}
 	if deleted.ErrorCode == kerr.NonEmptyGroup.Code {
 		found, err := g.inspector.Group(ctx, id, false)
 		if err != nil {

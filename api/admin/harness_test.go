@@ -18,6 +18,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/storage"
 	"github.com/kcoord/kcoord/storage/memlog"
 )
 
@@ -87,6 +88,12 @@ func always(n *coordinator.Node) func() *coordinator.Node {
 func openNode(t *testing.T) *coordinator.Node {
 	t.Helper()
 	b := memlog.New(coordinator.Index)
+	t.Cleanup(func() { b.Close() })
+	return openNodeOn(t, b)
+}
+
+func openNodeOn(t *testing.T, b storage.Backend) *coordinator.Node {
+	t.Helper()
 	node, err := coordinator.Open(coordinator.Options{
 		Backend: b, Shards: 2, Log: zerolog.Nop(), History: coordinator.HistoryConfig{Enabled: true}, Group: group.Config{
 			MinSessionTimeout: time.Second, MaxSessionTimeout: time.Hour, MaxSize: 100, MetadataMaxChars: 4096,
@@ -99,7 +106,7 @@ func openNode(t *testing.T) *coordinator.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { node.Close(); b.Close() })
+	t.Cleanup(func() { node.Close() })
 	return node
 }
 

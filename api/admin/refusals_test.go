@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/extras/restore"
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/internal/model/membercheck"
@@ -56,17 +54,16 @@ func (a *refusedApp) run(steps string) {
 		"other":    func() { a.send(1, "", -1) },
 		"stale":    func() { a.send(0, a.member, 0) },
 		"named":    func() { a.send(0, a.member, 1) },
-		"plain":    func() { a.commit("g", 0, a.positions[0]) },
-		"early":    func() { a.commit("g", 0, a.positions[0]+1) },
 		"cure": func() {
 			s, _ := a.node.Inspect(a.t.Context(), entity.Name{Kind: entity.Group, ID: "g"})
 			ask[bool](a.t, a.node, group.EndRefusals{Group: "g", Refusals: membercheck.Decode(s.Records[membercheck.Label]).Count})
 		},
-		"half":   func() { a.commit("g", 0, 10) },
 		"broker": func() { a.producer = -1 },
-		"step-back": func() {
-			change := group.OffsetChange{Topic: "orders", Expected: a.positions[0], New: a.positions[0] - 1}
-			ask[any](a.t, a.node, group.SetOffsets{Group: "g", By: history.Actor{User: "op"}, Changes: []group.OffsetChange{change}})
+		"tool": func() {
+			req := &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, RetentionTimeMillis: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+				Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 2}},
+			}}}
+			ask[any](a.t, a.node, &group.CommitBy{Commit: group.Commit{OffsetCommitRequest: req}, Sender: group.NewSender(history.Actor{ClientID: "adminclient-1"}, 1)})
 		},
 		"20s":      func() { a.wait(20 * time.Second) },
 		"20m":      func() { a.wait(20 * time.Minute) },
@@ -87,21 +84,18 @@ func (a *refusedApp) run(steps string) {
 }
 
 func TestFindingsAboutRefusals(t *testing.T) {
-	const refused, passed, cure = " nameless nameless nameless 20s ", "went-past-refused", "kcoord groups cure g"
+	const refused, cure = " nameless nameless nameless 20s ", "kcoord groups cure g"
 	for steps, want := range map[string][]string{
-		"offsets join" + refused + "20m": {"commits-refused", `3 transactional commits without a member`, `the last one from client "pay"`, cure},
-		"offsets join nameless 20m":      {"commits-refused"},
+		"offsets join" + refused + "20m": {"commits-refused", `3 transactional commits without a member`, `the last one from client "pay"`, "for orders", cure},
+		"offsets join nameless":          {"commits-refused"},
 		"offsets nameless 20m":           {"commits-refused"},
-		refused:                          {"commits-refused", cure},
-		"nameless 20s":                   {"commits-refused"},
-		"nameless 20m":                   {"commits-refused"},
-		"offsets join nameless 20s":      {""},
+		"nameless":                       {"commits-refused", cure},
+		"offsets" + refused + "3h":       {"commits-refused"},
+		refused + "delete":               {"commits-refused"},
+		"offsets tool 20s":               {"reset"},
+		"offsets tool 20s nameless":      {"commits-refused"},
 
-		refused + "3h":                                               {""},
-		"offsets" + refused + "plain 3h":                             {"expired"},
-		refused + "delete":                                           {""},
 		"offsets" + refused + "cure":                                 {""},
-		"offsets" + refused + "plain cure":                           {""},
 		"offsets" + refused + "cure exempt producer rewind nameless": {""},
 
 		"offsets join stale stale stale 20s":                 {""},
@@ -109,17 +103,10 @@ func TestFindingsAboutRefusals(t *testing.T) {
 		"offsets join stale 20s stale 20s stale":             {"commits-refused", "ILLEGAL_GENERATION"},
 		"offsets join stale 20s named stale 20s stale stale": {""},
 
-		"offsets" + refused + "exempt nameless":                        {"commits-refused", "4 transactional commits"},
-		"offsets" + refused + "exempt rewind nameless":                 {"commits-refused"},
-		"offsets broker" + refused + "exempt producer nameless":        {"commits-refused", "4 transactional commits"},
-		"offsets" + refused + "exempt producer nameless":               {passed, "orders-0", "cannot tell", cure},
-		"offsets" + refused + "exempt producer rewind nameless":        {passed, cure},
-		refused + "exempt producer nameless":                           {passed, cure},
-		"offsets join" + refused + "named":                             {passed, cure},
-		"offsets" + refused + "plain":                                  {"commits-refused" + passed, "is held", cure},
-		"offsets nameless plain":                                       {"commits-refused" + passed, "is held", cure},
-		"offsets early nameless":                                       {"commits-refused" + passed, "is held", cure},
-		"offsets" + refused + "exempt producer nameless 20s step-back": {passed + "reset"},
+		"offsets" + refused + "exempt producer nameless":        {"commits-refused", "4 transactional commits"},
+		"offsets" + refused + "exempt producer other":           {"commits-refused", "4 transactional commits"},
+		"offsets broker" + refused + "exempt producer nameless": {"commits-refused", "4 transactional commits"},
+		"offsets join" + refused + "named":                      {"commits-refused", cure},
 	} {
 		withFakeTime(t, func(w *harness, s *lagService) {
 			(&refusedApp{harness: w}).run(steps)
@@ -142,25 +129,4 @@ func TestFindingsAboutRefusals(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestUndoLeadsBackToTheLastAcceptedOffsets(t *testing.T) {
-	expectUndo(t, "offsets", "10 10 false")
-	expectUndo(t, "half", "10 0 true")
-}
-
-func expectUndo(t *testing.T, start, want string) {
-	withFakeTime(t, func(w *harness, _ *lagService) {
-		(&refusedApp{harness: w}).run(start + " nameless other nameless other exempt producer nameless nameless 20m other other nameless")
-		events, err := w.node.GroupHistory(w.t.Context(), "g", history.Query{Kinds: restore.Evidence, WithCurrent: true})
-		if err != nil {
-			w.t.Fatal(err)
-		}
-		judged := restore.Judge(events[:len(events)-1], events[len(events)-1], func([]string) map[restore.Partition]history.Position { return nil })
-		first, second := entity.PartitionOf("orders", 0), entity.PartitionOf("orders", 1)
-		r := restore.Undo(judged, map[restore.Partition]int64{first: 15, second: 14})
-		if got := fmt.Sprint(r.Targets[first].Offset, r.Targets[second].Offset, r.Targets[second].IsStart); got != want {
-			t.Errorf("got %s from %+v", got, judged)
-		}
-	})
 }

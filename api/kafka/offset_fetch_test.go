@@ -3,6 +3,7 @@ package kafka
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
@@ -105,6 +106,27 @@ func TestFetchAllAndSeveral(t *testing.T) {
 			if len(got.Groups) != 3 || len(got.Groups[2].Topics) != 1 || got.Groups[2].Topics[0].TopicID != id {
 				t.Errorf("v%d: %+v", v, got)
 			}
+		}
+	}
+}
+
+// A request for several groups comes from a tool, so it gets the offsets for which consumers must wait.
+func TestToolsFetchOffsetsOfRefusedGroup(t *testing.T) {
+	s := newNodeServer(t, func(o *Options, _ *coordinator.Options) { o.fetchWait = 1 })
+	s.topic("t")
+	c := s.client()
+	p := begin(c, "x")
+	do[*kmsg.TxnOffsetCommitResponse](c, 5, &kmsg.TxnOffsetCommitRequest{
+		TransactionalID: "x", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: "g", Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}},
+	})
+	req := &kmsg.OffsetFetchRequest{}
+	for _, want := range []int16{kerr.CoordinatorLoadInProgress.Code, 0} {
+		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{
+			Group: string(rune('g' + len(req.Groups))), Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
+		})
+		if got := do[*kmsg.OffsetFetchResponse](c, 8, req).Groups[0].ErrorCode; got != want {
+			t.Errorf("a request for %d groups gets the code %d, want %d", len(req.Groups), got, want)
 		}
 	}
 }

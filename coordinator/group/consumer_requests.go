@@ -32,10 +32,11 @@ func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCat
 func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
 
 // ShareSilence sets the function that reports whether all brokers have stopped answering. While that function returns true, the
-// machine withholds the committed offsets from consumers. The machine also withholds the offsets of a held group, in which an
-// auto-commit may have skipped the records of a refused transaction (see package membercheck).
+// machine withholds the committed offsets from consumers.
 func (m *Machine) ShareSilence(isSilent func() bool) {
-	m.consumers.OffsetsWait = func(id string) bool { return isSilent() || m.heldBy(m.dir.Find(id)) != nil }
+	m.consumers.OffsetWaits = func(id, topic string, topicID [16]byte, partition int32) bool {
+		return isSilent() || m.withholds(m.dir.Find(id), topic, topicID, partition)
+	}
 }
 
 // ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records. If so,

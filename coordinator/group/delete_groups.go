@@ -6,9 +6,10 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // kind, because kcoord does not know whether such a group has members. The response is then GROUP_ID_NOT_FOUND.
 func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 	switch {
-	case !e.exists() && e.hasRefused(): // in Kafka, the refused commits would have created the group
-		m.dropPrivate(e, out)
-		return deleteReply(e.id, none)
+	case m.needsCure(e):
+		deleted := deleteReply(e.id, nonEmptyGroup)
+		deleted.NeedsCure = true
+		return deleted
 	case e.members == nil:
 		m.dropPrivate(e, out)
 		return deleteReply(e.id, groupIDNotFound)
@@ -29,7 +30,7 @@ func (m *Machine) delete(e *entry, _ Delete, out *output) GroupDeleted {
 }
 
 // dropPrivate deletes the records that kcoord keeps about a group in addition to Kafka's: the saved offsets of deleted topics,
-// and the refused commits. These records can exist even if the group does not.
+// and the refused commits of such topics. These records can exist even if the group does not.
 func (m *Machine) dropPrivate(e *entry, out *output) {
 	e.dropSetAside(out)
 	e.dropRefused(out)

@@ -34,8 +34,6 @@ type entry struct {
 
 	habit history.Habit // how the group usually commits; set only while it is evicted (see saveHabits)
 
-	plainEnd storage.Offset // log position after the latest non-transactional offset record; covers only records written since the shard opened
-
 	check timerheap.Timer[*entry] // fires when something in the group may expire; not set if nothing will
 }
 
@@ -44,8 +42,8 @@ type resident struct {
 	members     members // nil if the group does not exist, is in quarantine or is not supported
 	memberBytes int     // the group's part of Machine.MemberBytes
 	own         ownership.State
-	refusals    *membercheck.Cache // the decoded record of refused commits; nil for most groups
-	resets      int                // the value of state.Group.Resets at the latest call of Machine.report
+	refused     *membercheck.Record // the decoded record of refused commits, or nil; it is replaced, never changed
+	resets      int                 // the value of state.Group.Resets at the latest call of Machine.report
 
 	committer history.Committer // sender of the latest commit that Machine.follow examined as possibly unusual
 }
@@ -138,7 +136,10 @@ func (m *Machine) resize(e *entry, g *state.Group) {
 	// These are sizes in bytes. They count only the memory that an eviction frees. So they include an empty classic or consumer
 	// group, but not the entry of a stored group, which stays in memory.
 	const inMemory, unstored, emptyGroup = 160, 160, 370
-	size := inMemory + len(e.id) + e.own.Size() + e.refusals.Size()
+	size := inMemory + len(e.id) + e.own.Size()
+	if e.refused != nil {
+		size += e.own.Size() // an estimate of the decoded record
+	}
 	if g != nil {
 		size += g.Size()
 	} else {

@@ -6,7 +6,7 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 )
 
-// moveGrace is how long a group's retention check is postponed while the group moves between kcoord and the broker.
+// moveGrace is how long a group's retention check is postponed while the group moves between kcoord and the broker, or needs a cure.
 const moveGrace = time.Minute
 
 // checkPatience is how long the machine waits for the caller to send back a Check effect as a request. After that time the
@@ -44,7 +44,7 @@ func (m *Machine) expire(e *entry, out *output) {
 	if e.members == nil {
 		return // the group does not exist, is in quarantine or is not supported
 	}
-	if e.own.Move() != nil { // the group may only seem empty: kcoord removes the members when it gives a group back to the broker, and they join again
+	if m.needsCure(e) || e.own.Move() != nil { // a moving group may only seem empty: kcoord removes the members when it gives a group back to the broker, and they join again
 		m.checkBy(e, m.now.Add(moveGrace))
 		return
 	}

@@ -95,11 +95,7 @@ func (m *Machine) rememberCommit(e *entry, r Commit, out *output) {
 	} else {
 		c.HadMembers = e.members != nil && e.members.ProtocolType() != ""
 	}
-	offsets := out.Records
-	for len(offsets) > 0 && offsets[len(offsets)-1].Kind != state.KindOffset { // skip the records that notePlainCommit adds
-		offsets = offsets[:len(offsets)-1]
-	}
-	causes := m.follow(e, c, offsets)
+	causes := m.follow(e, c, out.Records)
 	if causes == 0 {
 		return
 	}
@@ -119,9 +115,6 @@ func (m *Machine) writeCommit(id string, ev history.Event, out *output) {
 	if ev.Kind != history.Reset { // omit partitions whose offset stays the same: applications often commit just to change the metadata
 		ev.Changes = slices.DeleteFunc(ev.Changes, history.KeepsOffset)
 	}
-	ev.Changes = slices.DeleteFunc(ev.Changes, func(c history.Change) bool {
-		return m.passed[offsetKey{id, entity.PartitionOf(c.Topic, c.Partition)}]
-	})
 	add := m.journal.Add
 	switch {
 	case len(ev.Changes) == 0:
@@ -155,7 +148,7 @@ func (m *Machine) rememberTxnCommit(r TxnCommit, code int16, legacy LegacyCommit
 	}
 	ev := history.Event{Kind: history.CommitRefused, By: by, Detail: kerr.TypedErrorForCode(code).Message}
 	switch m.causeOf(r.Group, legacy) {
-	case membercheck.NotRestarted:
+	case membercheck.NotCured:
 		ev.Detail += ": it could skip refused records"
 	case membercheck.NoMember:
 		ev.Detail += ": transaction.offset.commit.legacy requires a member"

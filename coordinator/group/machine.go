@@ -51,7 +51,6 @@ type Machine struct {
 	unsampled   map[*entry]struct{} // see Unsampled
 
 	checked membercheck.Table
-	passed  map[offsetKey]bool // the offsets for which rememberPassed has written an event in this step
 
 	counts Counters
 	before Counters // counts at the start of the step
@@ -90,7 +89,6 @@ type Counters struct {
 // New returns a machine without groups. rand is the source of member ids.
 func New(cfg Config, rand io.Reader) *Machine {
 	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}, unsampled: map[*entry]struct{}{}}
-	m.passed = map[offsetKey]bool{}
 	m.dir = directory.New(newEntry, m.unload)
 	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
 	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}
@@ -146,7 +144,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		m.check(e, out)
 		out.Reply(in.Token, Checked{})
 		return
-	case setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
+	case setaside.Remove, setaside.PutBack, setaside.Expire:
 		op.run(in.Req)
 		m.remember(e, in.Req, out)
 		return
@@ -196,7 +194,6 @@ func (m *Machine) begin(now time.Time, out *output) {
 	m.step.Now, m.step.Out = m.now, out
 	m.consumers.Now, m.consumers.Out, m.isUnlimited = m.now, out, false
 	m.expiry.Begin(m.now)
-	clear(m.passed)
 	if m.mustThaw {
 		m.thaw()
 	}
@@ -275,9 +272,6 @@ func (m *Machine) Apply(offset storage.Offset, rec *state.Record) {
 	g, oldKind := m.hard.Apply(offset, rec), e.kind
 	m.dir.Applied(e, offset)
 	m.measure(e, g, rec.Kind)
-	if rec.Kind == state.KindOffset && rec.Txn.Kind == storage.Plain && !rec.Tombstone && e.InMemory {
-		e.plainEnd = offset + 1
-	}
 	switch {
 	case rec.Kind == state.KindOffset && rec.Tombstone:
 		m.report(e, g, wentBack)

@@ -31,6 +31,9 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	if e.members != nil {
 		e.members.Committed(r.MemberID)
 	}
+	if code := e.mayCommitPlain(r); code != none {
+		return commitReply(r, code)
+	}
 	oldest, expires := m.now, expiry(m.now, r.RetentionTimeMillis)
 	n := 0
 	for i := range r.Topics {
@@ -69,7 +72,7 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 		m.counts.OffsetCommits += int64(n)
 		m.create(e)
 		m.checkCommitted(e, oldest, expires)
-		m.notePlainCommit(e, r, out.Records[len(out.Records)-n:], out)
+		m.noteAccepted(e, out.Records[len(out.Records)-n:])
 	}
 	return resp
 }

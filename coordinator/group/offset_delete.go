@@ -8,7 +8,7 @@ import (
 )
 
 // deleteOffsets deletes offsets on an operator's request. It keeps those of topics to which a member subscribes
-// (KIP-496).
+// (KIP-496), and those of the topics of refused commits.
 func (m *Machine) deleteOffsets(e *entry, r DeleteOffsets, out *output) OffsetsDeleted {
 	hard, g := m.hard.Group(e.id), e.members
 	switch {
@@ -22,7 +22,8 @@ func (m *Machine) deleteOffsets(e *entry, r DeleteOffsets, out *output) OffsetsD
 	resp := OffsetsDeleted{OffsetDeleteResponse: kmsg.NewPtrOffsetDeleteResponse()}
 	for _, t := range r.Topics {
 		topic := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
-		kept := g != nil && isSubscribed(g, t.Topic)
+		id, _ := m.listedTopic(t.Topic)
+		kept := g != nil && isSubscribed(g, t.Topic) || e.refused.Covers(t.Topic, id)
 		for _, p := range t.Partitions {
 			code := none
 			switch {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 // noMetadata is an empty string. All partitions without metadata point to it.
@@ -63,6 +62,9 @@ func (m *Machine) fetch(e *entry, r Fetch, _ *output) *kmsg.OffsetFetchResponseG
 		if code := e.members.MayFetch(r.MemberID, r.MemberEpoch); code != none {
 			return refuseFetch(r, code)
 		}
+	}
+	if m.withholdsAny(e, r) {
+		return refuseFetch(r, coordinatorLoadInProgress)
 	}
 	g, mem := m.hard.Group(e.id), r.Memory
 	if mem == nil {
@@ -153,9 +155,6 @@ type Copied struct {
 	Offsets   []OffsetChange // sorted; the field New holds the committed offset
 	Record    []byte         // the requested private record; nil if there is none
 	Committed time.Time      // commit time of the latest offset
-	// HeldBy is set if kcoord withholds the group's offsets from consumers because it has refused some of the group's commits. It
-	// describes these refusals.
-	HeldBy *membercheck.Record
 
 	Exists        bool // the group has members, offsets or other records of Kafka's
 	IsNew         bool // the broker had no such group when kcoord created it; lost in a restart
@@ -203,7 +202,7 @@ func (m *Machine) copy(e *entry, r Copy) Copied {
 	e.reported = unchanged
 	c := Copied{
 		Record: e.own.Record(r.Label), Exists: e.exists(), IsNew: e.own.WasNew(), IsMoving: e.own.Move() != nil, IsQuarantined: e.quarantined,
-		IsConsumer: e.kind == kindConsumer, HeldBy: m.heldBy(e),
+		IsConsumer: e.kind == kindConsumer,
 	}
 	if g := e.consumer(); g != nil {
 		c.Epoch, c.Members = g.Epoch(), g.MemberCount()

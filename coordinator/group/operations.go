@@ -21,7 +21,7 @@ type operation struct {
 // large. So each case names both a handler and a function that builds the refusal.
 func (o *operation) run(req Request) {
 	switch req.(type) {
-	case Commit, TxnCommit, Fetch, setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Expire:
+	case Commit, TxnCommit, Fetch, setaside.Remove, setaside.PutBack, setaside.Expire:
 	default:
 		o.m.ownMembers(o.e)
 	}
@@ -34,7 +34,7 @@ func (o *operation) run(req Request) {
 	case TxnCommit:
 		answer(o, r, (*Machine).txnCommit, refuseTxnCommit)
 	case Fetch:
-		answer(o, r, (*Machine).fetchUnlessHeld, refuseFetch)
+		answer(o, r, (*Machine).fetch, refuseFetch)
 	case Heartbeat:
 		answer(o, r, (*Machine).heartbeat, refuseHeartbeat)
 	case ConsumerHeartbeat:
@@ -63,14 +63,10 @@ func (o *operation) run(req Request) {
 		answer(o, r, (*Machine).guardedCommit, refuseGuardedCommit)
 	case membercheck.Guard:
 		answer(o, r, (*Machine).setGuard, ignore)
-	case membercheck.Follow:
-		answer(o, r, (*Machine).followGuarded, ignore)
-	case membercheck.Begin:
-		answer(o, r, (*Machine).beginRefused, ignore)
+	case ReadRefusals:
+		answer(o, r, (*Machine).readRefusals, refuseReadRefusals)
 	case EndRefusals:
-		answer(o, r, (*Machine).endRefused, refuseEndRefused)
-	case membercheck.Expire:
-		answer(o, r, (*Machine).expireRefused, ignore)
+		answer(o, r, (*Machine).endRefusals, refuseEndRefusals)
 	case SetOffsets:
 		answer(o, r, (*Machine).setOffsets, refuseSetOffsets)
 	case Describe:

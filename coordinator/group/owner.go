@@ -64,10 +64,10 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 		case resp.(ownership.Answer).Owner == ownership.Broker && e.own.BeginsGuard(r.Question):
 			m.setGuard(e, membercheck.Guard{IsOn: true}, out)
 		case r.Passage == nil || r.Passage.Outcome != history.Accepted:
-		case e.isGuarded():
-			m.noteGuardedPassage(e, r.Passage, out)
-		default:
+		case !e.isGuarded():
 			m.notePassage(e)
+		case r.Passage.By.IsMember():
+			m.checked.NoteMember(e.id, r.Passage.By.TransactionalID)
 		}
 	case ownership.Learn:
 		if e.isGuarded() && (e.own.WasNew() || e.own.NeedsGuard()) { // the broker no longer has the group
@@ -145,10 +145,9 @@ func (m *Machine) applyPrivate(offset storage.Offset, rec *state.Record) {
 	e := m.residentEntry(id)
 	wasIdle := e.idle()
 	e.own.Apply(int64(offset), rec.Key, rec.Value)
-	if label == membercheck.Label && m.checked.NoteRecord(id, e.decodeRefused(rec.Value)) {
-		m.report(e, m.hard.Group(id), wentBack) // update the mirror: while kcoord withholds a group's offsets, the mirror copies those from before the refused commit
-	} else if label == ownership.Guard && e.own.Record(membercheck.Label) == nil {
-		m.checked.NoteRecord(id, e.decodeRefused(e.guardedRefusals()))
+	if label == membercheck.Label || label == ownership.Guard && e.own.Record(membercheck.Label) == nil {
+		e.refused = membercheck.Decode(rec.Value)
+		m.checked.NoteRecord(id, e.refused)
 	}
 	m.dir.Applied(e, offset)
 	m.resize(e, m.hard.Group(id))

@@ -218,10 +218,11 @@ func refusedRecord(value []byte) string {
 		return "refused: nothing"
 	}
 	text := "refused:"
-	for tp, p := range membercheck.Decode(value).All {
-		text += fmt.Sprintf(" %s=%d, back to %d", tp, p.Refused, p.WayBack)
-		if p.IsPassed {
-			text += " (passed)"
+	r := membercheck.Decode(value)
+	for _, name := range r.TopicNames() {
+		text += " " + name
+		if r.Topics[name].IsExact {
+			text += " (exact)"
 		}
 	}
 	return text

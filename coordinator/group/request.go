@@ -55,8 +55,11 @@ type CommitBy struct {
 type Fetch struct {
 	*kmsg.OffsetFetchRequestGroup
 	RequireStable bool         // partitions with pending offsets get UNSTABLE_OFFSET_COMMIT (v7, KIP-447)
-	Memory        *FetchMemory // memory for the response; if nil, the machine allocates it, and returns even offsets that it withholds from consumers
+	Memory        *FetchMemory // memory for the response; if nil, the machine allocates it
 	ByID          bool         // the client has sent the topic ids (v10); otherwise kcoord has looked them up
+	// HasOtherGroups means that the request names several groups, so it comes from a tool. A tool gets the stored offsets even while
+	// consumers must wait for them.
+	HasOtherGroups bool
 }
 
 // DeleteOffsets is an OffsetDelete request. The response is an OffsetsDeleted.
@@ -91,6 +94,8 @@ type Delete struct {
 type GroupDeleted struct {
 	*kmsg.DeleteGroupsResponseGroup
 	Changes []OffsetChange
+	// NeedsCure means that the code is NON_EMPTY_GROUP because kcoord has refused a commit of the group.
+	NeedsCure bool
 }
 
 // FindTopics asks which groups of the shard have offsets of some topics. It loads no group. The response is a TopicsFound.

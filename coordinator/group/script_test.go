@@ -310,7 +310,7 @@ func (s *script) fetch() {
 		t := &r.Topics[len(r.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
-	s.h.do(s.who(), Fetch{OffsetFetchRequestGroup: &r, RequireStable: s.Has("stable"), Memory: &FetchMemory{}})
+	s.h.do(s.who(), Fetch{OffsetFetchRequestGroup: &r, RequireStable: s.Has("stable"), Memory: &FetchMemory{}, HasOtherGroups: s.Has("other-groups")})
 }
 
 func (s *script) offsetDelete() {

@@ -16,14 +16,16 @@ import (
 
 // SetOffsets changes a group's offsets on an operator's request. It applies all changes or none, and only if each offset still
 // has its expected value. So the result is always what the plan showed to the operator. If the group has members, only deletions
-// are allowed, and only in topics that no member reads (KIP-496). This restriction does not apply while all members wait for
-// offsets that kcoord withholds after a refused commit. The response is an OffsetsSet.
+// are allowed, and only in topics that no member reads (KIP-496). The response is an OffsetsSet.
 type SetOffsets struct {
 	// IsImport means that the request also makes kcoord the group's coordinator, even if the group exists at the broker.
 	IsImport bool
 	Group    string
 	Changes  []OffsetChange
 	DryRun   bool // check the changes, but write nothing
+	// DespiteRefusals is for a cure and a restore. Only such a request may change the offsets of the topics of refused commits. It may
+	// also give a partition its first offset while the group has members.
+	DespiteRefusals bool
 	// Records are private records of the group. They are written in the same step as the changes.
 	Records []ownership.Record
 
@@ -52,7 +54,7 @@ type OffsetChange struct {
 // OffsetsSet is the response to SetOffsets. If Code is not 0 or Differing is not empty, nothing was written.
 type OffsetsSet struct {
 	// Code is INVALID_GROUP_ID, OFFSET_METADATA_TOO_LARGE, INVALID_COMMIT_OFFSET_SIZE for too many changes, NON_EMPTY_GROUP,
-	// or GROUP_ID_NOT_FOUND for a group that is not supported and may have members.
+	// GROUP_ID_NOT_FOUND for a group that is not supported and may have members, or POLICY_VIOLATION if the group needs a cure.
 	Code int16
 	// State, Members and Read are only set if Code is NON_EMPTY_GROUP.
 	State   string
@@ -92,7 +94,7 @@ func (m *Machine) setOffsets(e *entry, r SetOffsets, out *output) OffsetsSet {
 	}
 	if len(set.Differing) == 0 && !r.DryRun {
 		m.writeOffsets(e, hard, r.Changes, out)
-		m.noteReset(e, out.Records, out)
+		m.noteSetOffsets(e, r.Changes, out)
 		for _, rec := range r.Records {
 			out.Record(private(ownership.Key(e.id, rec.Label), rec.Value))
 		}
@@ -112,7 +114,10 @@ func (m *Machine) maySetOffsets(e *entry, r SetOffsets) int16 {
 		return offsetMetadataTooLarge
 	case r.size() > maxDeletion:
 		return kerr.InvalidCommitOffsetSize.Code
-	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes) && !m.allMembersWait(e): // check this last: a dry run goes on after NON_EMPTY_GROUP, so it must have passed the other checks
+	case !r.DespiteRefusals && m.needsCure(e) && e.changesRefusedTopic(r.Changes):
+		return kerr.PolicyViolation.Code
+	case r.DespiteRefusals && onlyFirstOffsets(m.hard.Group(e.id), r.Changes):
+	case e.members != nil && !e.members.Empty() && !onlyUnread(e.members, r.Changes): // check this last: a dry run goes on after NON_EMPTY_GROUP, so it must have passed the other checks
 		return nonEmptyGroup
 	}
 	return none
@@ -132,6 +137,11 @@ func (r SetOffsets) size() (bytes int) {
 		}
 	}
 	return bytes
+}
+
+// onlyFirstOffsets reports whether the changes replace neither a committed nor a pending offset. g may be nil.
+func onlyFirstOffsets(g *state.Group, changes []OffsetChange) bool {
+	return !slices.ContainsFunc(changes, func(c OffsetChange) bool { return c.Expected >= 0 || g != nil && g.HasPending(c.Topic, c.Partition) })
 }
 
 // onlyUnread reports whether the changes only delete offsets, and only of topics to which no member subscribes.

@@ -11,7 +11,7 @@ import (
 // setOffsets makes the changes in the argument o, such as o=t-0:5>7,t-1:->3,u-0:8>-. A minus sign means that there is
 // no offset. With the argument try=1, the changes are only checked.
 func (s *script) setOffsets() {
-	r := SetOffsets{Group: s.group(), DryRun: s.Int("try", 0) > 0, By: s.actor(), Detail: s.Str("detail", "")}
+	r := SetOffsets{Group: s.group(), DryRun: s.Int("try", 0) > 0, By: s.actor(), Detail: s.Str("detail", ""), DespiteRefusals: s.Has("despite-refusals")}
 	for _, o := range s.List("o") {
 		place, change, _ := strings.Cut(o, ":")
 		from, to, _ := strings.Cut(change, ">")

@@ -7,7 +7,6 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group/internal/kind"
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/internal/model/ownership"
 	"github.com/kcoord/kcoord/storage"
@@ -23,8 +22,6 @@ type TxnCommit struct {
 	By        history.Actor // the client; the machine adds the member and the transactional id
 	// Connection is the number of the client's connection, or 0.
 	Connection uint64
-
-	atBroker map[entity.TopicPartition]int64 // the group's offsets at the broker; set only for a GuardedCommit
 }
 
 // TxnCommitted contains Kafka's response to a TxnCommit. If the group is missing, the error code is GROUP_ID_NOT_FOUND. For
@@ -133,7 +130,7 @@ var joinedMemberID = regexp.MustCompile(`-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{
 
 // mayTxnCommit fences stale transactional commits. A commit passes if it names a current member, with a valid generation or
 // member epoch. Any other commit gets Kafka's error if Kafka would refuse it. Otherwise the legacy policy decides, except that a
-// producer that was refused before stays refused under every policy.
+// group that needs a cure refuses such commits under every policy.
 func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	if code := m.checkTxnCommit(e, r); code != none {
 		if code == fencedInstanceID && e.own.WasDrained(ownership.StaticMember{Instance: *r.InstanceID, ID: r.MemberID}) {
@@ -151,7 +148,7 @@ func (m *Machine) mayTxnCommit(e *entry, r TxnCommit) (int16, LegacyCommit) {
 
 func (m *Machine) mayCommitWithoutMember(e *entry, r TxnCommit) (int16, LegacyCommit) {
 	switch legacy := m.cfg.legacy(r.Group); {
-	case legacy != LegacyDenied && !e.wasRefused(r):
+	case legacy != LegacyDenied && !m.needsCure(e):
 		return none, legacy
 	case e.isSupported() && joinedMemberID.MatchString(r.MemberID):
 		return unknownMemberID, LegacyNot // the commit is from a former member; it can lack a generation, which librdkafka may forget after ILLEGAL_GENERATION

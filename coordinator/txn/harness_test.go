@@ -234,11 +234,6 @@ func answer(r Response) string {
 		return granted(r.ErrorCode, r.ProducerID, r.ProducerEpoch)
 	case *kmsg.AddOffsetsToTxnResponse:
 		return shardtest.CodeName(r.ErrorCode)
-	case RefusalNoted:
-		if r.Since.IsZero() {
-			return "at work since an unknown time"
-		}
-		return "at work since " + fmt.Sprint(shardtest.Elapsed(r.Since))
 	case Result:
 		return shardtest.CodeName(r.Code)
 	case *kmsg.AddPartitionsToTxnResponseTransaction:

@@ -2,13 +2,12 @@ package txn
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // OffsetsRefused reports that a group has refused the offsets of a transaction. It only adds an event for Explain. The
-// response is a RefusalNoted.
+// response is a Result.
 type OffsetsRefused struct {
 	Client
 	TransactionalID string
@@ -17,14 +16,6 @@ type OffsetsRefused struct {
 
 // Entity is part of Request.
 func (r OffsetsRefused) Entity() (string, bool) { return id(r.TransactionalID) }
-
-// RefusalNoted is the response to OffsetsRefused.
-type RefusalNoted struct {
-	// Since is the time of the producer's last transaction that committed offsets, or else the time at which the producer started.
-	// The application has not committed any output for input that it consumed after Since. Since is zero if the time is unknown,
-	// for example because the shard opened during the refused transaction.
-	Since time.Time
-}
 
 // RefusedMember is the group member that a refused TxnOffsetCommit has named, with the group's error code.
 type RefusedMember struct {
@@ -61,10 +52,10 @@ func (m RefusedMember) words() string {
 	return fmt.Sprintf("%q is not a member", m.ID)
 }
 
-func (m *Machine) noteOffsetsRefused(e *entry, r OffsetsRefused) RefusalNoted {
+func (m *Machine) noteOffsetsRefused(e *entry, r OffsetsRefused) Result {
 	if t := m.hard.Txn(e.id); t != nil {
 		r.Member.Group, r.Member.ID = shortened(r.Member.Group), shortened(r.Member.ID)
 		m.note(e, Event{Rule: RuleOffsetsRefused, By: r.Client, Request: "TxnOffsetCommit", Before: t.Producer, After: t.Producer, Member: r.Member})
 	}
-	return RefusalNoted{e.workingSince}
+	return Result{}
 }

@@ -1069,7 +1069,7 @@ func (x *ListedGroup) GetCatchUpSeconds() float64 {
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "lost-records", "stuck", "no-members", "falling-behind", "long-rebalance", "repeated-rebalances", "reset",
-	// "went-past-lost-records", "deleted", "expired", "commits-refused", "went-past-refused",
+	// "went-past-lost-records", "deleted", "expired", "commits-refused",
 	// "records-expire-soon", "offsets-expire-soon", "not-mirrored", "abandoned" or "not-judged". Later releases may add kinds.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Records are lost, or wait for a consumer that does not read them. Otherwise the finding is a warning.

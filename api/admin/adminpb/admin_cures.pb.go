@@ -24,8 +24,8 @@ const (
 type PlanCureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// "go-back" moves the offsets to where they were before the refusal, and "keep" leaves them. Empty means "go-back", unless
-	// a commit may have passed the refused records: see "needs_choice".
+	// "go-back" moves the offsets that an auto-commit may have written back to their values at "timestamp", or else to the start of
+	// their logs. "keep" leaves them. A choice is needed only if there are such offsets: see "needs_choice".
 	Choice string `protobuf:"bytes,2,opt,name=choice,proto3" json:"choice,omitempty"`
 	// Further input of the application. The plan always covers the topics that kcoord knows. For a topic that is named here
 	// with partitions, only these get a missing offset.
@@ -126,7 +126,7 @@ type PlanCureRequest_Latest struct {
 }
 
 type PlanCureRequest_Timestamp struct {
-	// The first record since this time, in milliseconds since 1970.
+	// The first record since this time, in milliseconds since 1970. Name a time before the application started.
 	Timestamp int64 `protobuf:"varint,5,opt,name=timestamp,proto3,oneof"`
 }
 
@@ -137,12 +137,13 @@ func (*PlanCureRequest_Timestamp) isPlanCureRequest_Start() {}
 type CurePlan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// All input partitions, including those whose offset stays. Empty if members read the group.
+	// All input partitions, including those whose offset stays. If the group has members: only the missing offsets of the
+	// refused topics.
 	Changes []*OffsetChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The number of refused commits.
 	Refusals int64 `protobuf:"varint,3,opt,name=refusals,proto3" json:"refusals,omitempty"`
-	// A commit may have passed the refused records, and the request has no "choice". kcoord cannot tell whether the application
-	// has processed them. The plan shows the way back, and cannot be applied.
+	// An auto-commit may have passed the refused records, and the request has no "choice". The plan shows the result of "go-back",
+	// and cannot be applied.
 	NeedsChoice bool `protobuf:"varint,4,opt,name=needs_choice,json=needsChoice,proto3" json:"needs_choice,omitempty"`
 	// The producers that the cure fences.
 	TransactionalIds []string `protobuf:"bytes,5,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`

@@ -34,16 +34,15 @@ const (
 // accidents, for the groups of both owners.
 type CuresClient interface {
 	// PlanCure returns the changes that a cure would make. Errors:
-	//   INVALID_ARGUMENT     the group has no offsets yet, kcoord has seen no subscription, and "partitions" is empty
 	//   NOT_FOUND            the group has no refusals, or a named topic or partition does not exist
-	//   FAILED_PRECONDITION  the group has reading members, unless "keep" changes no offset (detail: GroupInUse), or the process is "kcoord watch"
+	//   FAILED_PRECONDITION  the group has members, and the choice is not "keep" (detail: GroupInUse), or the process is "kcoord watch"
 	PlanCure(ctx context.Context, in *PlanCureRequest, opts ...grpc.CallOption) (*CurePlan, error)
 	// ApplyCure fences the refused producers, sets the offsets, and ends the refusals. After an error, make a new plan. Errors:
 	//   INVALID_ARGUMENT     the plan has "needs_choice"
-	//   FAILED_PRECONDITION  the plan has changes and members read, or the group has got another offset or refusal since the plan was made
+	//   FAILED_PRECONDITION  the group has members and the plan replaces an offset, or the group has got another offset or refusal since the plan was made
 	ApplyCure(ctx context.Context, in *CurePlan, opts ...grpc.CallOption) (*ApplyCureResponse, error)
-	// PlanDismissal returns the accidents of the last day that are neither reversed nor confirmed. It leaves out "went-past-refused",
-	// which needs a cure. INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
+	// PlanDismissal returns the accidents of the last day that are neither reversed nor confirmed.
+	// INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
 	PlanDismissal(ctx context.Context, in *PlanDismissalRequest, opts ...grpc.CallOption) (*DismissalPlan, error)
 	// ApplyDismissal ends the findings about exactly these accidents. It changes no offset, and an undo remains possible. After an
 	// error, it can be repeated.
@@ -107,16 +106,15 @@ func (c *curesClient) ApplyDismissal(ctx context.Context, in *DismissalPlan, opt
 // accidents, for the groups of both owners.
 type CuresServer interface {
 	// PlanCure returns the changes that a cure would make. Errors:
-	//   INVALID_ARGUMENT     the group has no offsets yet, kcoord has seen no subscription, and "partitions" is empty
 	//   NOT_FOUND            the group has no refusals, or a named topic or partition does not exist
-	//   FAILED_PRECONDITION  the group has reading members, unless "keep" changes no offset (detail: GroupInUse), or the process is "kcoord watch"
+	//   FAILED_PRECONDITION  the group has members, and the choice is not "keep" (detail: GroupInUse), or the process is "kcoord watch"
 	PlanCure(context.Context, *PlanCureRequest) (*CurePlan, error)
 	// ApplyCure fences the refused producers, sets the offsets, and ends the refusals. After an error, make a new plan. Errors:
 	//   INVALID_ARGUMENT     the plan has "needs_choice"
-	//   FAILED_PRECONDITION  the plan has changes and members read, or the group has got another offset or refusal since the plan was made
+	//   FAILED_PRECONDITION  the group has members and the plan replaces an offset, or the group has got another offset or refusal since the plan was made
 	ApplyCure(context.Context, *CurePlan) (*ApplyCureResponse, error)
-	// PlanDismissal returns the accidents of the last day that are neither reversed nor confirmed. It leaves out "went-past-refused",
-	// which needs a cure. INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
+	// PlanDismissal returns the accidents of the last day that are neither reversed nor confirmed.
+	// INVALID_ARGUMENT: a pattern is invalid, or the request has both groups and patterns.
 	PlanDismissal(context.Context, *PlanDismissalRequest) (*DismissalPlan, error)
 	// ApplyDismissal ends the findings about exactly these accidents. It changes no offset, and an undo remains possible. After an
 	// error, it can be repeated.

@@ -146,13 +146,13 @@ type MemberCheck struct {
 	// does not check it.
 	Outcome string `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// The group's policy is allow or warn. Otherwise kcoord refuses such commits once it owns the group. An exempt group with
-	// "refusals" has the outcome "refused", because its application must start again.
+	// "refusals" has the outcome "refused", because it needs a cure first.
 	Exempt          bool   `protobuf:"varint,3,opt,name=exempt,proto3" json:"exempt,omitempty"`
 	ClientId        string `protobuf:"bytes,4,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	ClientHost      string `protobuf:"bytes,5,opt,name=client_host,json=clientHost,proto3" json:"client_host,omitempty"`
 	TransactionalId string `protobuf:"bytes,6,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	LastSeenMs      int64  `protobuf:"varint,7,opt,name=last_seen_ms,json=lastSeenMs,proto3" json:"last_seen_ms,omitempty"`
-	// The number of refused commits. 0: there were none, the group was cured, or its transactions have passed the refused offsets.
+	// The number of refused commits. 0: there were none, or the group was cured.
 	Refusals int64 `protobuf:"varint,8,opt,name=refusals,proto3" json:"refusals,omitempty"`
 	// What to do, with one step on each line. Empty: nothing.
 	NextStep      string `protobuf:"bytes,9,opt,name=next_step,json=nextStep,proto3" json:"next_step,omitempty"`

@@ -30,8 +30,7 @@ type MovesRequest struct {
 	TransactionalIds []string `protobuf:"bytes,3,rep,name=transactional_ids,json=transactionalIds,proto3" json:"transactional_ids,omitempty"`
 	// Only for transactional ids: do not wait for their producers. A running producer then gets one abortable error.
 	Now bool `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
-	// Only for groups: also take those whose transactional commits kcoord may refuse, because they name no member. Also give back
-	// those whose commits it has refused.
+	// Only for groups: also take those whose transactional commits kcoord may refuse, because they name no member.
 	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

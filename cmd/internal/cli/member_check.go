@@ -14,7 +14,7 @@ func FormatCheck(c *adminpb.MemberCheck) string {
 	case isAtBroker:
 		return "broker, refused if taken"
 	case isRefused && c.GetExempt():
-		return "exempt, needs a restart"
+		return "exempt, needs a cure"
 	case isRefused && c.GetRefusals() == 0:
 		return "would be refused"
 	}

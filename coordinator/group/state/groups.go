@@ -197,7 +197,7 @@ func (g *Group) putOffset(offset storage.Offset, rec *Record) {
 	if rec.Tombstone {
 		g.deleteCurrent(rec.Topic, rec.Partition)
 	} else {
-		g.putCurrent(offset, rec.Topic, rec.Partition, &rec.Offset)
+		g.putCurrent(offset, rec)
 	}
 }
 

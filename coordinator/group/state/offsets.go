@@ -23,6 +23,9 @@ type topic struct {
 	// details has an element for each element of parts. It is nil until an offset has metadata, an expiry time, or a topic id
 	// that differs from the field id.
 	details []details
+	// plainEnd is the log position after the topic's latest offset that is not known to come from a transaction. The key table does
+	// not store how an offset was committed, so that includes all offsets that were loaded from it.
+	plainEnd storage.Offset
 }
 
 // compactOffset and details together contain the fields of an Offset. Times are in milliseconds; -1 means none.
@@ -125,10 +128,14 @@ func (g *Group) addTopic(name string, id [16]byte) *topic {
 }
 
 // putCurrent sets an offset with a key of version 1.
-func (g *Group) putCurrent(offset storage.Offset, name string, partition int32, o *Offset) {
+func (g *Group) putCurrent(offset storage.Offset, rec *Record) {
+	name, partition, o := rec.Topic, rec.Partition, &rec.Offset
 	t := g.topic(name)
 	if t == nil {
 		t = g.addTopic(name, o.TopicID)
+	}
+	if rec.Txn.Kind == storage.Plain {
+		t.plainEnd = max(t.plainEnd, offset+1)
 	}
 	before := t.size()
 	i, found := t.find(partition)
@@ -179,6 +186,21 @@ func (g *Group) Offset(topic string, partition int32) (Offset, bool) {
 		return Offset{}, false
 	}
 	return t.offsetAt(i), true
+}
+
+// IsFromTxn reports whether a transaction is known to have written o, a committed offset of the given topic.
+func (g *Group) IsFromTxn(topic string, o Offset) bool {
+	t := g.topic(topic)
+	return t != nil && len(g.legacy) == 0 && o.At >= t.plainEnd
+}
+
+// AreFromTxns reports whether IsFromTxn is true for all committed offsets of a topic. The Group may be nil.
+func (g *Group) AreFromTxns(topic string) bool {
+	if g == nil {
+		return true
+	}
+	t := g.topic(topic)
+	return len(g.legacy) == 0 && (t == nil || !slices.ContainsFunc(t.parts, func(k compactOffset) bool { return k.at < t.plainEnd }))
 }
 
 // GoesBack reports whether the offset in record r is lower than the committed offset of the same partition.

@@ -133,6 +133,7 @@ func (s *Groups) endTransaction(offset storage.Offset, marker *Record) {
 		for key, rec := range g.pending[id] {
 			g.countPending(rec, -1)
 			if marker.Txn.Kind == storage.Commit && rec.Offset.At > g.currentAt(key) {
+				rec.Txn = marker.Txn // for Group.IsFromTxn
 				g.put(rec.Offset.At, &rec)
 			}
 		}

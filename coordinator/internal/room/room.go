@@ -61,8 +61,8 @@ func refusedFrom(req any, isOngoing func(id string) bool) diskspace.Level {
 			return diskspace.Blocked
 		}
 	case group.Sync, group.Leave, group.ResolveRegex, group.Assigned, group.Delete, group.DeleteOffsets,
-		setaside.Remove, setaside.PutBack, setaside.Expire, membercheck.Begin, group.EndRefusals, membercheck.Expire,
-		membercheck.Guard, membercheck.Follow, group.GuardedCommit,
+		setaside.Remove, setaside.PutBack, setaside.Expire, group.EndRefusals,
+		membercheck.Guard, group.GuardedCommit,
 		group.Drain, group.Marker, txn.End, txn.ForceEnd, txn.RetireID, txn.MarkersDone, txn.PartitionsDeleted, txn.NoteDoubt, txn.Looked,
 		ownership.Write:
 		return diskspace.Blocked

@@ -27,7 +27,6 @@
 // has come once. The first line that applies decides:
 //
 //	the commit                                                       kind                  standing
-//	passes refused offsets (see package membercheck)                 Jump                  fact
 //	reaches an empty group that normally has members                 Reset                 fact
 //	goes back a little, and the consumer makes up for it             Rewind                ordinary
 //	goes back                                                        Reset or Rewind       fact

@@ -61,8 +61,6 @@ func Judge(events []history.Event, current history.Event, starts LogStarts) (jud
 		switch ms := review(moves[i]); {
 		case e.Kind == history.OffsetsExpired: // an expiry is routine, so an operator who asks for an undo may mean an earlier accident
 			e.Doubt = history.Likely
-		case e.Origin() == history.PastRefused:
-			e.Kind = history.Jump
 		case e.IsCommit && ms.any(func(m *move) bool { return !history.KeepsOffset(*m.Change) }):
 			e = ms.ofCommit(e, ms.any(isConsumer))
 			if e.Kind == history.Rewind {

@@ -27,7 +27,7 @@ type Mistake struct {
 func Mistakes(events []history.Event, since time.Time, current map[Partition]int64) (found []Mistake) {
 	all := changesIn(events)
 	mayCount := func(c *change) bool {
-		return c.first().After(since) && c.mayBeMistake() && !c.IsConfirmed() && (!c.onlyCreates() || c.Origin() == history.PastRefused)
+		return c.first().After(since) && c.mayBeMistake() && !c.IsConfirmed() && !c.onlyCreates()
 	}
 	if !slices.ContainsFunc(all, mayCount) { // no change can be a mistake, for example because kcoord's own commands have made them all
 		return nil
@@ -145,7 +145,7 @@ func isDeletion(m history.Change) bool { return m.After.Offset < 0 }
 // has skipped records or deleted the offset, and no consumer has committed in between. It also merges c if c undoes a reset that
 // is already part of o.
 func (o *openChange) include(c *candidate, p Partition, since time.Time) (isIncluded bool) {
-	if o.IsConfirmed() || c.IsConfirmed() || o.Origin() == history.PastRefused { // the command that repairs a PastRefused mistake (a cure) would also end a reset that was merged into it
+	if o.IsConfirmed() || c.IsConfirmed() {
 		return false
 	}
 	own, m := o.moves[p], c.moves[p]
@@ -197,13 +197,6 @@ func (o openChanges) replacesLatest(c *candidate, p Partition) bool {
 		return false
 	}
 	last := o[len(o)-1].moves[p]
-	resetsBack := c.Kind == history.Reset && 0 <= to && to < last.After.Offset
-	// A PastRefused change may have skipped the records of a refused commit. If the partition had no offset before that change,
-	// only the operator knows where these records begin. So any reset backward counts as far enough.
-	isFarEnough := last.Before.Offset < 0 || to <= last.Before.Offset
-	if o[len(o)-1].Origin() == history.PastRefused && resetsBack && isFarEnough {
-		return true
-	}
 	isClamped := (c.Origin() == history.Undone || c.Origin() == history.GroupRestored) && !(isSkip(m) && isSkip(last)) // an undo or a restore may miss the old offset, because it keeps its target within the log's current range
 	skipsNothing := 0 <= to && to < last.Before.Offset
 	replacesDeleted := c.Kind == history.Reset && m.Before.Offset < 0

@@ -242,13 +242,3 @@ func TestIsNewer(t *testing.T) {
 		}
 	}
 }
-
-// The history lacks the deletion of the topic a.
-func TestOffsetIsNotOfAnEarlierTopic(t *testing.T) {
-	events := parse("1 sample a:>5 b:>7")
-	events[0].Changes[0].After.TopicID, events[0].Changes[1].After.TopicID = [16]byte{1}, [16]byte{2}
-	got := BeforeRefusals(events, time.Unix(2, 0), nil, func(string) [16]byte { return [16]byte{2} })
-	if !maps.Equal(got, map[Partition]int64{{Topic: "b"}: 7}) {
-		t.Errorf("got %v", got)
-	}
-}

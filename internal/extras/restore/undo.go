@@ -18,10 +18,6 @@ const (
 	// maxIncident is the longest time between two changes that may belong to the same incident. Undo ignores a small single
 	// commit if a more likely accident happened within maxIncident of that commit.
 	maxIncident = time.Hour
-	// maxQuietTime is the longest time between two commits of the origin history.PastRefused that still count as one change. Such
-	// commits may have skipped the records of a refused transaction. The time is long, because a consumer commits for a partition
-	// only after the next record arrives there.
-	maxQuietTime = 24 * time.Hour
 	// maxOpen limits the search for the change that a request belongs to: changesIn looks at this many changes. One is not
 	// enough, because the requests of several changes can be interleaved.
 	maxOpen = 8
@@ -242,8 +238,6 @@ func (c *change) includes(e *change) bool {
 		return slices.Contains(kinds, c.Kind) && slices.Contains(kinds, e.Kind)
 	}
 	switch pause := c.first().Sub(e.At).Abs(); {
-	case c.Origin() == history.PastRefused || e.Origin() == history.PastRefused:
-		return c.Origin() == e.Origin() && c.IsTransactional() == e.IsTransactional() && pause <= maxQuietTime
 	case bothAre(history.Jump):
 		return pause <= maxStagger && (c.Doubt == e.Doubt || (c.Verdict != history.MuchFurther && e.Verdict != history.MuchFurther))
 	case pause > maxPause, c.Verdict == history.PastDeleted, e.Verdict == history.PastDeleted:
@@ -281,9 +275,6 @@ func (c *change) reverse(current map[Partition]int64) Result {
 			now = history.None
 		}
 		switch {
-		case before < 0 && c.Origin() == history.PastRefused: // the partition had no offset before; use the log's start, because deleting the offset could let auto.offset.reset skip the records again
-			r.Targets[p] = Target{Position: history.Position{LeaderEpoch: -1}, IsStart: true}
-			continue
 		case now == after:
 		case has && before < 0:
 			r.Created = append(r.Created, p)

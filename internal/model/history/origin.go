@@ -27,7 +27,6 @@ const (
 	LostAtBroker   // __consumer_offsets was truncated
 	NotInLog       // the broker reports a change of a group, but __consumer_offsets has no record of it
 	LogDeleted     // the brokers have lost __consumer_offsets
-	PastRefused    // a commit that may have skipped the records of refused transactions
 	WasOff         // a Gap during which history.enable was false
 	ClockWentBack  // a Gap after the clock went back; earlier events of the broker's groups may have later times
 
@@ -68,7 +67,6 @@ var origins = [...]struct {
 	LostAtBroker:   {phrase: "the brokers have lost the latest commits", reversedBy: anyUndo},
 	NotInLog:       {phrase: "__consumer_offsets has no record of this change", reversedBy: anyUndo},
 	LogDeleted:     {phrase: "__consumer_offsets was deleted", reversedBy: anyUndo},
-	PastRefused:    {phrase: "it may have skipped the records of refused commits", reversedBy: undoOfOne, isByClient: true},
 	WasOff:         {phrase: "the history was off", reversedBy: noUndo},
 	ClockWentBack:  {phrase: "the clock has gone back", reversedBy: noUndo},
 	Compaction:     {reversedBy: noUndo},
@@ -92,7 +90,7 @@ func OriginOf(kind Kind, hasAuthor bool, text string) Origin {
 		return Expiry
 	case kind == Gap && named != WasOff && named != ClockWentBack:
 		return Compaction
-	case (named == PastRefused || named == FirstCommit) && (kind == Committed || kind == Jump): // operators cannot write these kinds, so trust the text
+	case named == FirstCommit && (kind == Committed || kind == Jump): // operators cannot write these kinds, so trust the text
 		return named
 	case hasAuthor && !named.IsRepair():
 		return Request

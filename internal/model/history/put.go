@@ -59,7 +59,7 @@ func HintOf(e *Event) Hint {
 	case Reset, Rewind:
 		return MayBeReset
 	case Committed:
-		if len(e.Starts) > 0 || e.Origin() == PastRefused || (!e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump)) {
+		if len(e.Starts) > 0 || (!e.Sender().IsMember() && slices.ContainsFunc(e.Changes, isJump)) {
 			return MayBeReset
 		}
 	case OffsetsDeleted, GroupDeleted:

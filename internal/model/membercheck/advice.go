@@ -39,11 +39,7 @@ func Remedy(group, clientID string) string {
 
 // AfterCure returns the steps that the operator must take after kcoord groups cure, in their order.
 func (g Group) AfterCure() (steps []string) {
-	switch {
-	case g.IsExempt:
-	case g.Refusals.HasResumed:
-		steps = append(steps, "Skip this step if all instances name a member by now. "+Remedy(g.ID, g.By.ID))
-	default:
+	if !g.IsExempt {
 		steps = append(steps, Remedy(g.ID, g.By.ID))
 	}
 	if g.Refusals.IsTxnAtBroker && !g.Refusals.IsGuarded {
@@ -52,16 +48,16 @@ func (g Group) AfterCure() (steps []string) {
 	return append(steps, "Start the application.")
 }
 
-// Advice says in one line how to end the refusals.
-func (r *Refusals) Advice(group string) string {
-	return "Stop the application first, and then run " + CureCommand(group)
+// Advice says in one line how to end a group's refusals.
+func Advice(group string) string {
+	return "stop the application first, and then run `" + CureCommand(group) + "`"
 }
 
 // NextStep tells the operator what to do about the group's transactional commits that name no member. Each step is on its own
 // line. It returns "" if no action is needed.
 func (g Group) NextStep() string {
 	switch {
-	case g.Denied > 0, !g.Refusals.Passed.IsZero():
+	case g.Denied > 0:
 		return strings.Join(append([]string{"Stop the application.", "Run " + CureCommand(g.ID)}, g.AfterCure()...), "\n")
 	case g.IsExempt:
 		return ""

@@ -31,8 +31,7 @@ type Group struct {
 	IsAtBroker bool // the broker owns the group, and kcoord does not check its commits
 	IsExempt   bool // commits without a member are allowed, or would be if kcoord owned the group
 	Refusals   Refusals
-	// Denied counts the commits that were refused because they named no member. It is reset when the operator runs `kcoord groups
-	// cure`, or when the group's transactions commit again.
+	// Denied counts the commits that were refused because they named no member, until the operator runs `kcoord groups cure`.
 	Denied int64
 }
 
@@ -52,7 +51,7 @@ type Table struct {
 
 type row struct {
 	Group
-	refused  *Record // the result of Record.shrunk for the group's Record, or nil if it has none
+	refused  *Record // nil if the group has none
 	stale    Refusals
 	warnedAt time.Time
 	unlogged int
@@ -112,40 +111,18 @@ func (t *Table) NoteMember(id, transactionalID string) {
 	}
 }
 
-// NoteRecord updates the table with a group's stored Record. The argument stored is nil if the group has none. The result is true
-// if kcoord has begun or stopped withholding the group's offsets from consumers. While kcoord withholds them, the result is also
-// true if the offsets to which the group must go back may have changed.
-func (t *Table) NoteRecord(id string, stored *Record) (hasHoldChanged bool) {
+// NoteRecord updates the table with a group's stored Record, which the table keeps. The argument is nil if the group has none.
+func (t *Table) NoteRecord(id string, stored *Record) {
 	isNew := !t.Has(id)
 	if stored == nil && isNew {
-		return false
+		return
 	}
 	r := t.row(id)
-	before := r.hold()
-	if stored == nil {
-		r.refused = nil
-		t.dropIfEmpty(r)
-		return r.hold() != before
-	}
-	r.refused = stored.shrunk()
 	if isNew {
-		r.By, r.Seen = r.refused.By, time.UnixMilli(r.refused.At)
+		r.By, r.Seen = stored.By, time.UnixMilli(stored.At)
 	}
-	return r.hold() != before
-}
-
-// holdState describes a group whose offsets kcoord withholds from its consumers. Its fields decide to which earlier offsets the
-// group must go back. It is zero for other groups.
-type holdState struct {
-	isHeld, isPreceded bool
-	began              int64
-}
-
-func (r *row) hold() holdState {
-	if r.refused == nil || !r.refused.IsHeld() {
-		return holdState{}
-	}
-	return holdState{true, r.refused.IsPreceded, r.refused.Began}
+	r.refused = stored
+	t.dropIfEmpty(r)
 }
 
 // NoteStale notes that a stale member has tried to move a partition's offset forward.
@@ -203,24 +180,14 @@ func (t *Table) AddTo(report *Report, topics TopicIDs, isExempt func(id string) 
 	for _, r := range t.rows {
 		g := r.Group
 		g.IsExempt = isExempt(g.ID)
-		if r.refused != nil && !g.IsAtBroker {
-			g.Refusals = r.refused.WithoutEnded(topics).Refusals()
+		if !g.IsAtBroker && r.refused.IsInForce(topics) {
+			g.Refusals, g.Denied = r.refused.Refusals(), r.refused.Count
 		}
 		if g.Seen.IsZero() {
 			g.By, g.Seen = g.Refusals.By, g.Refusals.Last
 		}
-		if !g.Refusals.HasResumed {
-			g.Denied = g.Refusals.Count
-		}
-		switch {
-		case g.Denied == 0 && r.stale.Cause != 0:
-			passed := g.Refusals
+		if g.Denied == 0 {
 			g.Refusals = r.stale
-			if !passed.Passed.IsZero() {
-				g.Refusals.Passed, g.Refusals.Partition = passed.Passed, passed.Partition
-			}
-		case g.IsExempt && g.Refusals.Cause == NoMember:
-			g.Refusals.Cause = NotRestarted
 		}
 		report.Groups = append(report.Groups, g)
 	}

@@ -34,9 +34,6 @@ type Move struct {
 	Data []byte `json:"data,omitempty"`
 	// Problem says why the move is being undone.
 	Problem string `json:"problem,omitempty"`
-	// Accepted names a risk that was accepted when the move was planned. Only the Mover interprets it, and it stays the same in
-	// all phases. Releases before 0.6.0 did not store it, so an empty value must mean that no risk was accepted.
-	Accepted string `json:"accepted,omitempty"`
 	// Cause says why kcoord has begun the move by itself. All phases keep it.
 	Cause string `json:"cause,omitempty"`
 

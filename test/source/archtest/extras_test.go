@@ -22,7 +22,6 @@ var extrasUsers = []struct {
 		[]string{"coordinator"}, []string{"coordinator/internal/extras/historystore", "coordinator/internal/extras/watcher"},
 		"the node starts the history's store and the watcher, and passes on their answers",
 	},
-	{[]string{"coordinator"}, []string{"internal/extras/restore"}, "the mirror copies the way back of a held group"},
 	{
 		[]string{"api/admin"}, []string{"api/admin/internal/extras/...", "internal/extras/..."},
 		"the admin API serves the extras",

@@ -3,30 +3,19 @@ package compat
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestReleasedCures opens the history of a cure, and a later refusal that still needs one.
+// TestReleasedCures opens the history of a cure, and a later refusal that still needs one. The group had the offset 10 at
+// both refusals, and an auto-commit followed each of them.
 func TestReleasedCures(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, "cures.zip", func(t *testing.T, file string) {
-		dir := t.TempDir()
-		s := newPastRecording(t, dir)
-		rig.Check(t, s.Broker().Dev.CreateTopic(topic))
-		s.Kcoord.Start()
-		s.commit("refused", noMember, 10)
-		s.passRefusal(20)
-		s.Kcoord.Admin("groups", "cure", "refused", "--go-back", "--yes")
-		s.passRefusal(30)
-		s.archive(dir, file)
-	}, func(t *testing.T, file string) {
+	eachRelease(t, "cures.zip", nil, func(t *testing.T, file string) {
 		s := newPastRecording(t, unpack(t, file))
 		s.Kcoord.Start()
 		events, err := s.Node().Admin("offsets", "history", "refused", "--no-progress", "-o", "wide")
@@ -37,14 +26,6 @@ func TestReleasedCures(t *testing.T) {
 			t.Errorf("the offset after the cure is %d, want 10", got)
 		}
 	})
-}
-
-// passRefusal lets kcoord refuse an offset in a transaction. Then it commits that offset, as an auto-commit does.
-func (s *recording) passRefusal(offset int64) {
-	p := s.newProducerWith("refused", time.Hour)
-	s.expectAnswerWithoutMember(p, offset, kerr.UnknownMemberID)
-	s.end(p, false)
-	s.commit("refused", noMember, offset)
 }
 
 // TestReleasedDismissals opens a node in this process. No command prints a dismissal, and an old accident has no finding anyway.

@@ -12,23 +12,11 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestReleasedHolds opens a held group. An auto-commit had stored the refused offset before the refusal, so only the history has
-// the way back. TestReleasedCures has an auto-commit that follows the refusal.
+// TestReleasedHolds opens a held group. It had the offset 10 when its producer started. An auto-commit then stored 20 before
+// the refusal, so only the history has the way back. TestReleasedCures has an auto-commit that follows the refusal.
 func TestReleasedHolds(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, "hold.zip", func(t *testing.T, file string) {
-		dir := t.TempDir()
-		s := newPastRecording(t, dir)
-		rig.Check(t, s.Broker().Dev.CreateTopic(topic))
-		s.Kcoord.Start()
-		s.commit("refused", noMember, 5)
-		s.Kcoord.Admin("offsets", "set", "refused", topic+":0=10", "--yes") // unlike a sample, this event is never thinned
-		p := s.newProducerWith("refused", time.Hour)
-		s.commit("refused", noMember, 20)
-		s.expectAnswerWithoutMember(p, 20, kerr.UnknownMemberID)
-		s.end(p, false)
-		s.archive(dir, file)
-	}, func(t *testing.T, file string) {
+	eachRelease(t, "hold.zip", nil, func(t *testing.T, file string) {
 		s := newPastRecording(t, unpack(t, file))
 		s.Kcoord.Start()
 		if got, err := s.Node().Offset("refused", topic); err == nil {

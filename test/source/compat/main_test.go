@@ -21,11 +21,12 @@ func TestMain(m *testing.M) {
 }
 
 // eachRelease runs check for each release that has a file with this name. With -record, it runs write instead.
+// write is nil for records that only older releases write.
 func eachRelease(t *testing.T, name string, write, check func(t *testing.T, file string)) {
 	t.Helper()
 	releases, err := filepath.Abs("testdata/releases")
 	rig.Check(t, err)
-	if *record != "" {
+	if *record != "" && write != nil {
 		rig.Check(t, os.MkdirAll(filepath.Join(releases, *record), 0o755))
 		write(t, filepath.Join(releases, *record, name))
 		return

@@ -15,7 +15,7 @@ import (
 )
 
 // TestReleasedRefusals lets a release refuse a commit. The current build then exempts the group. It must still refuse
-// that producer, which would otherwise skip records.
+// every producer until the cure, because they would otherwise skip records.
 func TestReleasedRefusals(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, "refusals.zip", func(t *testing.T, file string) {
@@ -40,9 +40,11 @@ func TestReleasedRefusals(t *testing.T) {
 		s.Kcoord.Start()
 		s.expectAnswerWithoutMember(p, 30, kerr.UnknownMemberID)
 
-		restarted := s.newProducerWith(p.Name, time.Hour)
+		s.expectAnswerWithoutMember(s.newProducerWith(p.Name, time.Hour), 30, kerr.UnknownMemberID)
+
+		s.Kcoord.Admin("groups", "cure", "refused", "--keep", "--yes")
 		s.expectOffset("refused", 10)
-		s.expectAnswerWithoutMember(restarted, 20, nil)
+		s.expectAnswerWithoutMember(s.newProducerWith(p.Name, time.Hour), 20, nil)
 	})
 }
 

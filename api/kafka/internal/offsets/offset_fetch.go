@@ -97,7 +97,7 @@ func (k *offsetCall) askForOffsets() {
 		}
 		m := groupMemories.Get().(*group.FetchMemory)
 		f.groupMemories = append(f.groupMemories, m)
-		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m, ByID: k.Version >= 10}
+		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m, ByID: k.Version >= 10, HasOtherGroups: len(f.groups) > 1}
 		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 	}
 }

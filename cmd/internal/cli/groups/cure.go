@@ -15,11 +15,11 @@ import (
 
 type cureCommand struct {
 	Group      string   `arg:"" help:"Group id."`
-	GoBack     bool     `xor:"choice" help:"Go back to the offsets from before the refusal, although a later commit has passed them. Records can repeat."`
-	Keep       bool     `xor:"choice" help:"Keep the offsets. If the application has not processed the refused records, they are skipped."`
+	GoBack     bool     `xor:"choice" help:"Move the offsets that an auto-commit may have written back to --to-datetime, or else to the start of their logs. Records repeat."`
+	Keep       bool     `xor:"choice" help:"Keep the offsets. If an auto-commit has passed the refused records, they are skipped."`
 	Topic      []string `sep:"none" placeholder:"TOPIC[:PARTITIONS]" help:"Name a topic that the application reads. May be repeated."`
 	ToLatest   bool     `xor:"start" help:"Start partitions that had no offset at their end, instead of their beginning. This skips their refused records."`
-	ToDatetime string   `xor:"start" placeholder:"TIME" help:"Start partitions that had no offset at the first record since this time. The default time zone is UTC."`
+	ToDatetime string   `xor:"start" placeholder:"TIME" help:"The time at which the application started. Partitions that had no offset then start at the first record since this time. The default time zone is UTC."`
 	cli.ChangeFlags
 }
 
@@ -43,7 +43,7 @@ func (c *cureCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return c.refuseToChoose(a, plan)
 	}
 	stopped := "the application has"
-	if c.Keep && len(plan.GetChanges()) == 0 { // the plan changes no offset, so the group's members need not stop
+	if c.Keep { // the group's members need not stop
 		stopped = "the refused producers have"
 	}
 	if ok, err := c.Confirm(ctx, a, "confirm that "+stopped+" stopped, and cure the group"); !ok {
@@ -129,14 +129,12 @@ func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) 
 	for _, change := range plan.GetChanges() {
 		records += max(change.GetCurrent()-change.GetNew(), 0)
 	}
-	repeated := "up to " + table.Count(records, "record")
-	skipped := repeated
-	if c.ToLatest || c.ToDatetime != "" { // with these flags, even the plan can skip refused records, so the plan does not tell how many --keep skips
-		skipped = "the refused records"
+	note := "\nAn auto-commit may have moved the offsets past the refused records. Choose one of these:\n" +
+		fmt.Sprintf("  %s\n    Keeps the offsets. Right if no instance has used auto-commit, or if only a stray producer was refused.\n", c.withChoice("--keep")) +
+		fmt.Sprintf("  %s\n    Applies this plan, which repeats up to %s.", c.withChoice("--go-back"), table.Count(records, "record"))
+	if c.ToDatetime == "" && !c.ToLatest {
+		note += "\n    To repeat fewer, add --to-datetime with a time before the application started."
 	}
-	note := "\nAnother commit may have passed the refused records. kcoord cannot tell whether the application has processed them.\n" +
-		fmt.Sprintf("  %s\n    Applies this plan, and can repeat %s.\n", c.withChoice("--go-back"), repeated) +
-		fmt.Sprintf("  %s\n    Keeps the offsets, and can skip %s.", c.withChoice("--keep"), skipped)
 	if err := a.PrintNote(note); err != nil {
 		return err
 	}

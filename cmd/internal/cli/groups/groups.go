@@ -17,7 +17,7 @@ type Command struct {
 	History      history.Group        `cmd:"" help:"Show a group's rebalances, resets, deletions and moves."`
 	Events       history.Events       `cmd:"" help:"Show the events of all groups, by default those of the last day."`
 	MemberCheck  memberCheckCommand   `cmd:"" help:"List the groups whose transactional commits name no group member. Also show whether kcoord refuses these commits."`
-	Cure         cureCommand          `cmd:"" help:"Make a group accept commits again after kcoord refused those that name no member, and rewind it to its unprocessed records. Stop its application first."`
+	Cure         cureCommand          `cmd:"" help:"Make a group accept commits again after kcoord refused those that name no member. Stop its application first."`
 	Dismiss      dismissCommand       `cmd:"" help:"End the findings about past accidents, such as a reset by another tool. This changes no offset, and an undo remains possible."`
 	Take         moves.Take           `cmd:"" help:"Move groups from the broker to kcoord, while their consumers run."`
 	GiveBack     moves.GiveBack       `cmd:"" help:"Move groups from kcoord to the broker, while their consumers run."`

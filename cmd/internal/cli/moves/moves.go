@@ -54,12 +54,12 @@ func (t *Take) Run(ctx context.Context, a *cli.AdminFlags) error {
 // GiveBack moves groups from kcoord to the broker.
 type GiveBack struct {
 	Flags
-	Force bool `help:"Also give back groups whose transactional commits kcoord has refused. Stop their applications first, or they may skip records. A held group needs a cure in any case."`
+	Force bool `help:"Has no effect. A group with refused commits needs kcoord groups cure first."`
 }
 
 // Run prints the plan and applies it.
 func (g *GiveBack) Run(ctx context.Context, a *cli.AdminFlags) error {
-	return (&move{Flags: g.Flags, admin: a, kind: Groups{g.Force}, to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
+	return (&move{Flags: g.Flags, admin: a, kind: Groups{}, to: admin.OwnerBroker, owner: "the broker"}).run(ctx)
 }
 
 // TxnFlags are the arguments of the commands that move transactional ids.

@@ -53,7 +53,7 @@ type groupView struct {
 	ID      string
 	Range   timeRange
 	Group   *adminpb.DescribedGroup // nil if it could not be read
-	Undo    *undo                   // nil if there is no change to undo; for an existing group, the change must be within Range
+	Undo    *undo                   // nil if there is no change to undo, or the group needs a cure; for an existing group, the change must be within Range
 	Events  paged[event]
 	Members paged[*adminpb.Member]
 	Offsets *offsetTables
@@ -99,7 +99,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	g.Events = pageOf(v, "events", newestFirst(exact), 10)
 	samples := progress.GetEvents()
 	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() || e.IsWork() })
-	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) {
+	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) && g.refusedCheck() == nil {
 		g.Undo = g.loadUndo(ctx, change[0])
 	}
 	// The history has periodic samples of the offsets. The chart's lines begin with the last sample before the time range. Leave

@@ -51,18 +51,26 @@ func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 	return steps
 }
 
+// refusedCheck describes the group's refused commits. It returns nil if the group needs no cure.
+func (g *groupView) refusedCheck() *adminpb.MemberCheck {
+	for _, c := range g.refused.GetChecks() {
+		if c.GetGroup() == g.ID {
+			return c
+		}
+	}
+	return nil
+}
+
 // refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. It returns nil
 // if a finding in shown already suggests the command kcoord groups cure.
 //
-// The admin API has its own finding for refused commits, but only if the refusals continue. The page, like kcoord's status,
-// already warns at the first refusal.
+// The admin API has its own finding for refused commits, but lacks it while the broker is down, and for a group that lag.rules ignores.
 func (g *groupView) refusal(shown []finding) []finding {
 	cure := membercheck.CureCommand(g.ID) + g.adminFlags
-	i := slices.IndexFunc(g.refused.GetChecks(), func(c *adminpb.MemberCheck) bool { return c.GetGroup() == g.ID })
-	if i < 0 || slices.ContainsFunc(shown, func(f finding) bool { return f.Command == cure }) {
+	c := g.refusedCheck()
+	if c == nil || slices.ContainsFunc(shown, func(f finding) bool { return f.Command == cure }) {
 		return nil
 	}
-	c := g.refused.GetChecks()[i]
 	return []finding{{
 		Key: "refusal", Tone: "warn", Command: cure, Note: "Stop the application before you run this command. It shows its plan and asks first.",
 		Text: fmt.Sprintf("kcoord has refused %s without a member, the last one from %s, %s ago.",

@@ -134,7 +134,7 @@ func (g *Group) Heartbeat(r Heartbeat) (*Reply, *Failure) {
 		resubscribed = g.update(cat, mb, next)
 	}
 	if r.Joins() {
-		g.withhold(mb)
+		g.withhold(cat, mb)
 	}
 	reassigned := false
 	if !r.IsReadOnly {

@@ -92,11 +92,10 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 		return next
 	}
 	next.epoch = g.target.AssignmentEpoch
-	mustWait := g.mustWait(mb)
 	for _, h := range holdingsOf(mb.target) {
 		switch p := h.partition; {
 		case kept.has(p) || !g.wants(cat, mb, p):
-		case mustWait, g.owners.has(p) && !mb.revoking.has(p):
+		case g.owners.has(p) && !mb.revoking.has(p), g.mustWait(cat, mb, p):
 			next.state = unreleased
 		default:
 			next.assigned = append(next.assigned, holding{p, next.epoch})
@@ -106,15 +105,18 @@ func (g *Group) towardsTarget(cat *Catalog, mb *member, owned claims) current {
 	return next
 }
 
-// mustWait reports whether a member must wait for new partitions, because it could not fetch their offsets now. Java's consumer
+// mustWait reports whether a member must wait for a new partition, because it could not fetch the offset now. Java's consumer
 // throws an exception after a minute without offsets, but waits for partitions forever. Classic members throw no such exception,
 // so they never wait.
-func (g *Group) mustWait(mb *member) bool { return !mb.isClassic() && g.s.OffsetsWait(g.id) }
+func (g *Group) mustWait(cat *Catalog, mb *member, p partition) bool {
+	t, _ := cat.ByID(p.topic)
+	return !mb.isClassic() && g.s.OffsetWaits(g.id, t.Name, p.topic, p.number)
+}
 
-// withhold clears the stored assignment of a rejoining member if the group's offsets cannot be fetched now. Otherwise the member
+// withhold clears the stored assignment of a rejoining member if one of its offsets cannot be fetched now. Otherwise the member
 // would get its old partitions back, and would ask for their offsets in vain.
-func (g *Group) withhold(mb *member) {
-	if len(mb.assigned) > 0 && g.mustWait(mb) {
+func (g *Group) withhold(cat *Catalog, mb *member) {
+	if slices.ContainsFunc(mb.assigned, func(h holding) bool { return g.mustWait(cat, mb, h.partition) }) {
 		g.putCurrent(mb, current{epoch: mb.epoch, previous: mb.previous, state: unreleased, tags: mb.tags})
 		g.s.Timers.Cancel(&mb.deadline)
 	}

@@ -32,8 +32,8 @@ type Step struct {
 	UsedMemberBytes func() int
 	// WasRestored reports whether a restore, a recovery or a downgrade has ever removed records from the log.
 	WasRestored func() bool
-	// OffsetsWait reports whether kcoord currently withholds a group's offsets from its consumers.
-	OffsetsWait func(group string) bool
+	// OffsetWaits reports whether kcoord currently withholds a partition's offset from a group's consumers.
+	OffsetWaits func(group, topic string, topicID [16]byte, partition int32) bool
 	// SessionGrace is extra time by which RestartTimers extends each session that it starts.
 	SessionGrace time.Duration
 

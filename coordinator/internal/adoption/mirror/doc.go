@@ -25,9 +25,6 @@
 // the transaction, the other groups of the same shard wait too. Commands that move an offset back wait for a round. Another
 // tool's reset can reach the broker late, for example around a restart or a failover, or while many offsets expire.
 //
-// If a group is held after a refused transactional commit, the Store returns the offsets from before the refusal, and the mirror
-// copies those (see package membercheck).
-//
 // The copy must also be usable without kcoord. So a round changes the type of the broker's group if necessary (see form). With
 // the right type, the offsets do not expire early, and kcoord's members may join at the broker.
 //

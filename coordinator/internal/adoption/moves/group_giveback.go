@@ -56,7 +56,7 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 	giveBack := func(ctx context.Context, id string, mayWait bool) error {
 		m.atWork.Add(1)
 		defer m.atWork.Add(-1)
-		rep, first, err := m.planGiveBack(ctx, id, c.Force)
+		rep, first, err := m.planGiveBack(ctx, id)
 		late, isLate := errors.AsType[mirror.LateWrite](err)
 		if isLate && !mayWait {
 			return errPostponed
@@ -64,7 +64,7 @@ func (m *Groups) GiveBack(ctx context.Context, ids []string, c GroupCommand, rep
 		if isLate && !c.DryRun {
 			r.send(rep, Running, "waiting, because "+late.Error())
 			_ = wait.Sleep(ctx, late.Left)
-			rep, first, err = m.planGiveBack(ctx, id, c.Force)
+			rep, first, err = m.planGiveBack(ctx, id)
 		}
 		if err == nil && !c.DryRun {
 			err = m.prepareGiveBack(ctx, id, false)
@@ -156,7 +156,7 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id, newType string) (isAtBro
 	if d, err := askGroup[group.Drained](m, group.Drain{Group: id}); err != nil || len(d.Members) > 0 {
 		return false, err
 	}
-	_, first, err := m.planGiveBack(ctx, id, false)
+	_, first, err := m.planGiveBack(ctx, id)
 	if err != nil || string(first.Data) != wasStopped {
 		if errors.Is(err, errUnchanged) || errors.Is(err, errOnlyGuard) {
 			return true, nil
@@ -178,15 +178,14 @@ func (m *Groups) GiveBackEmpty(ctx context.Context, id, newType string) (isAtBro
 
 // planGiveBack returns the first phase of giving a group back to the broker, or the reason why that is not possible. rep.Detail
 // is a remark that the caller adds to the plan for the operator.
-func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep Report, first ownership.Move, err error) {
+func (m *Groups) planGiveBack(ctx context.Context, id string) (rep Report, first ownership.Move, err error) {
 	rep.Name = id
 	status, err := m.Owners.Inspect(ctx, groupName(id))
 	if err != nil || status.Move != nil {
 		return rep, first, cmp.Or(err, ownership.ErrMoving)
 	}
 	if status.IsGuarded {
-		rep.Detail, err = m.checkRefused(id, status, force)
-		return rep, first, cmp.Or(err, errOnlyGuard)
+		return rep, first, cmp.Or(m.checkCured(id, status), errOnlyGuard)
 	}
 	d, err := askGroup[group.Drained](m, group.Drain{Group: id})
 	if err != nil {
@@ -199,8 +198,7 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	case d.Type == "" && len(status.Records) == 0:
 		return Report{Name: id}, first, errUnchanged
 	}
-	refusedNote, err := m.checkRefused(id, status, force)
-	if err != nil {
+	if err := m.checkCured(id, status); err != nil {
 		return rep, first, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxFlush)
@@ -217,15 +215,12 @@ func (m *Groups) planGiveBack(ctx context.Context, id string, force bool) (rep R
 	}
 	if err == nil {
 		rep.Detail, err = m.checkLimits(ctx, id, d)
-		rep.Detail += setAsideNote(status) + refusedNote
+		rep.Detail += setAsideNote(status)
 	}
 	if err == nil {
 		err = retryMirror(ctx, id, m.Mirror.Check)
 	}
 	first = ownership.Move{To: ownership.Broker, Phase: draining, Serves: ownership.Kcoord, Data: []byte(was)}
-	if refusedNote != "" {
-		first.Accepted = allRefusals
-	}
 	return rep, first, err
 }
 
@@ -315,7 +310,7 @@ func (m *Groups) flush(ctx context.Context, id string, move ownership.Move) (own
 	if err != nil {
 		return move, err
 	}
-	if err := m.checkRefusedSince(id, status, move); err != nil {
+	if err := m.checkCured(id, status); err != nil {
 		return keepGroup(err), nil
 	}
 	limited, cancel := context.WithTimeout(ctx, maxFlush)

@@ -2,7 +2,6 @@ package moves
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/model/membercheck"
@@ -31,16 +30,6 @@ func (t *taking) planGuard(id string, taken group.Taken, seen ownership.Status) 
 		return err
 	}
 	return errOnlyGuard
-}
-
-// checkCured fails if taking a group over would drop its way back. The way back is the offsets that kcoord saved when it refused
-// a transactional commit while the broker owned the group. checkCured ignores status.IsGuarded, which is false during a move, so
-// it also works while the group moves.
-func (m *Groups) checkCured(id string, status ownership.Status) error {
-	if len(membercheck.Decode(status.Records[ownership.Guard]).WithoutEnded(m.TopicIDs).Topics) > 0 {
-		return fmt.Errorf("%s: stop the refused producer first, and then run `%s`", refusedRisk, membercheck.CureCommand(id))
-	}
-	return nil
 }
 
 // changeGuard sets whether kcoord checks that a group's transactional commits name a member, and reports the result. In a dry

@@ -10,7 +10,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
-	"github.com/kcoord/kcoord/internal/model/membercheck"
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
@@ -43,18 +42,13 @@ func TestGuardedGroups(t *testing.T) {
 			w.t.Errorf("the group does not have %d refusals", refusals)
 		}
 	}
-	inWorld(t, "the check and the way back outlast a restart, until a cure and a give-back", func(w *world) {
+	inWorld(t, "the check and a refusal outlast a restart, until a cure and a give-back", func(w *world) {
 		passToBroker(w)
 		w.expectCheck(0, kerr.UnknownMemberID)
 		w.kcoord.Close()
 		w.start()
-		if report, err := w.kcoord.MemberChecks(); err != nil || len(report.Groups) != 1 || report.Groups[0].Denied != 1 || report.Groups[0].Refusals.IsHeld {
+		if report, err := w.kcoord.MemberChecks(); err != nil || len(report.Groups) != 1 || report.Groups[0].Denied != 1 {
 			w.t.Errorf("%+v, %v", report, err)
-		}
-		status, err := w.kcoord.Inspect(w.t.Context(), entity.Name{ID: "g"})
-		w.must(err)
-		if p := membercheck.Decode(membercheck.Stored(status)).Find(entity.PartitionOf("t", 0)); p == nil || p.WayBack != 10 {
-			w.t.Errorf("the way back is %+v", p)
 		}
 		w.expect(giveBack, "kcoord groups cure g")
 		w.expect(take, "kcoord groups cure g")
@@ -64,7 +58,7 @@ func TestGuardedGroups(t *testing.T) {
 		w.expect(giveBack, "no longer checks")
 		w.expectCheck(2, nil)
 	})
-	inWorld(t, "a take keeps a way back from after its plan", func(w *world) {
+	inWorld(t, "a take keeps a refusal from after its plan", func(w *world) {
 		passToBroker(w)
 		w.failWith(func(r kmsg.Request) error {
 			if r.Key() == kmsg.OffsetFetch.Int16() {
@@ -88,24 +82,12 @@ func TestGuardedGroups(t *testing.T) {
 			}
 		}
 	})
-	inWorld(t, "the group has resumed once the broker accepts a transactional commit", func(w *world) {
-		passToBroker(w)
-		w.expectCheck(0, kerr.UnknownMemberID)
-		for _, txnID := range []string{"", "x"} {
-			passage := &history.Passage{Outcome: history.Accepted, By: history.Actor{TransactionalID: txnID, MemberID: "m", Generation: 1}}
-			w.kcoord.Owners(w.t.Context(), []ownership.Question{{Name: entity.Name{ID: "g"}, Passage: passage}})
-			status, err := w.kcoord.Inspect(w.t.Context(), entity.Name{ID: "g"})
-			w.must(err)
-			if r := membercheck.Decode(membercheck.Stored(status)); (r.Resumed != 0) != (txnID != "") || len(r.Topics) != 1 {
-				w.t.Errorf("after a commit of %q: %+v", txnID, r)
-			}
-		}
-	})
-	inWorld(t, "an exemption applies once the refused producer has started again", func(w *world) {
+	inWorld(t, "an exemption applies only after the cure", func(w *world) {
 		passToBroker(w)
 		w.expectCheck(0, kerr.UnknownMemberID)
 		setPolicy(w, group.AllowLegacy)
-		w.expectCheck(0, kerr.UnknownMemberID)
+		w.expectCheck(1, kerr.UnknownMemberID)
+		cure(w, 2)
 		w.expectCheck(1, nil)
 	})
 	inWorld(t, "a take and an operator's give-back leave no check", func(w *world) {

@@ -6,9 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 func TestGiveBackAfterRefusals(t *testing.T) {
@@ -29,10 +27,7 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 			w.t.Errorf("%+v, %v", report, err)
 		}
 		w.expect(giveBack, advice)
-		w.expect(forceGiveBack, "moved")
-		if report, _ := w.kcoord.MemberChecks(); !report.Groups[0].IsAtBroker || report.Groups[0].Refusals.Count != 0 {
-			w.t.Errorf("%+v", report)
-		}
+		w.expect(forceGiveBack, advice)
 	})
 	cure := func(w *world) { do[bool](w.kcoord, group.EndRefusals{Group: "g", Refusals: 1}) }
 	inWorld(t, "the members leave, and the group is cured", func(w *world) {
@@ -43,26 +38,6 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 		w.expect(giveBack, advice)
 		cure(w)
 		w.expect(giveBack, "moved")
-	})
-	inWorld(t, "a held group stays, and the broker has its way back", func(w *world) {
-		expectCopy := func(want int64) {
-			<-time.After(5 * time.Second)
-			if got := offsetAt(w.broker, "g"); got != want {
-				w.t.Errorf("the broker has the offset %d, want %d", got, want)
-			}
-		}
-		w.kcoord.ConfigureMirror(coordinator.MirrorConfig{Enabled: true, Interval: time.Second, Rate: 100})
-		w.must(outsider("g").commit(w.kcoord, 10))
-		refuse(w)
-		w.must(outsider("g").commit(w.kcoord, 15))
-		expectCopy(10)
-		w.expect(forceGiveBack, "it is held")
-		cure(w)
-		expectCopy(15)
-
-		refuse(w)
-		do[any](w.kcoord, membercheck.Begin{Group: "g"})
-		expectCopy(0) // without a history, no earlier offset is known
 	})
 	refuseDuringMove := func(w *world) {
 		m := join(w.kcoord, "g", false)
@@ -86,10 +61,5 @@ func TestGiveBackAfterRefusals(t *testing.T) {
 	inWorld(t, "the first refusal comes during a forced move", func(w *world) {
 		refuseDuringMove(w)
 		w.expect(forceGiveBack, advice)
-	})
-	inWorld(t, "the refusals go on during a forced move", func(w *world) {
-		refuse(w)
-		refuseDuringMove(w)
-		w.expect(forceGiveBack, "moved")
 	})
 }

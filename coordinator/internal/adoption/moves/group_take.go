@@ -50,7 +50,7 @@ const (
 // GroupCommand contains the options of a command that moves groups.
 type GroupCommand struct {
 	DryRun bool
-	Force  bool // accept the risks of checkTxnCommits and checkRefused
+	Force  bool // accept the risks of checkTxnCommits
 
 	cause string // see ownership.Move.Cause
 }

@@ -26,7 +26,7 @@ func compareEvents(a, b event) int {
 func isMinor(value []byte) bool {
 	e, ok := history.DecodeEvent(value)
 	isSafeToLose := len(e.Changes) == 0 || e.Kind == history.CommitRefused || e.Kind == history.Committed
-	return ok && isSafeToLose && !e.EndsLostTime() && e.Origin() != history.PastRefused
+	return ok && isSafeToLose && !e.EndsLostTime()
 }
 
 // addEvent appends e to the chunk. previous is the chunk's last event, or the zero event if the chunk is empty.

@@ -90,7 +90,7 @@ func (w *world) joinAndLeave(id string) {
 func refusedCommit(id string) group.TxnCommit {
 	return group.TxnCommit{TxnOffsetCommitRequest: &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: "pay", Group: id, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 9}}}},
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "clicks", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 9}}}},
 	}}
 }
 

@@ -173,7 +173,7 @@ func later(a, b time.Time) time.Time {
 }
 
 func (c *Comparer) setOffsets(name entity.Name, changes []group.OffsetChange) error {
-	req := group.SetOffsets{Group: name.ID, Changes: changes, Detail: history.NewerAtBroker.Phrase()}
+	req := group.SetOffsets{Group: name.ID, Changes: changes, DespiteRefusals: true, Detail: history.NewerAtBroker.Phrase()}
 	set, err := as[group.OffsetsSet](c.Group(req))
 	if set.Code == kerr.OffsetMetadataTooLarge.Code {
 		for i := range changes {

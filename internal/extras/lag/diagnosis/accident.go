@@ -13,7 +13,7 @@ import (
 const ResetWindow = 24 * time.Hour
 
 // AccidentKinds are the results of Reset.Kind.
-var AccidentKinds = []Kind{WentPastLost, WentPastRefused, WasReset, Deleted, Expired}
+var AccidentKinds = []Kind{WentPastLost, WasReset, Deleted, Expired}
 
 // Reset is a change of a group's offsets that may be an accident, and that no operator has reversed. It is a reset, a rewind, a
 // deletion, an expiry, or a jump past lost records.
@@ -35,21 +35,10 @@ type Reset struct {
 	// IsRewind means that a consumer itself has moved the offsets backward.
 	IsRewind              bool
 	IsExpiry, MayBeExpiry bool
-	// PastRefused is set only if kcoord had refused the transactional commit for some records, and a later commit may have
-	// skipped these records. kcoord counts and logs such an accident, but the Reset creates no finding. The finding comes from
-	// Facts.Refusals, so that `kcoord groups cure` ends it.
-	PastRefused *PastRefused
 
 	CanUndo bool   // `kcoord offsets undo` would change an offset
 	Event   string // the value for the flag --event of `kcoord offsets undo`; empty if the flag is not needed
 	Earlier int    // the number of other such changes within ResetWindow
-}
-
-// PastRefused describes a commit that may have skipped records. kcoord had refused the earlier commits that covered these
-// records.
-type PastRefused struct {
-	IsTransactional bool
-	WithoutOffset   int // the number of partitions that had no offset before the commit
 }
 
 // Kind returns the kind of the accident's finding.
@@ -59,8 +48,6 @@ func (r *Reset) Kind() Kind {
 		return Expired
 	case r.IsGone:
 		return Deleted
-	case r.PastRefused != nil:
-		return WentPastRefused
 	case r.Lost > 0:
 		return WentPastLost
 	}
@@ -70,7 +57,7 @@ func (r *Reset) Kind() Kind {
 // DismissCommand returns the command that dismisses a group's finding without changing its offsets. It returns "" if findings of
 // this kind cannot be dismissed.
 func DismissCommand(group string, k Kind) string {
-	if k == WentPastRefused || !slices.Contains(AccidentKinds, k) {
+	if !slices.Contains(AccidentKinds, k) {
 		return ""
 	}
 	return shell.Command("kcoord groups dismiss %s", group)
@@ -82,8 +69,6 @@ func (r *Reset) Explain(group string) (text, command string) {
 	switch {
 	case r.IsGone:
 		command = shell.Command("kcoord groups restore %s", group)
-	case r.PastRefused != nil:
-		return explainPastRefused(group, "")
 	case r.CanUndo && r.Event != "":
 		command = shell.Command("kcoord offsets undo %s --event %s", group, r.Event)
 	case r.CanUndo:

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/model/membercheck"
 )
 
 const (
@@ -35,7 +37,6 @@ const (
 	RecordsExpireSoon  Kind = "records-expire-soon"
 	OffsetsExpireSoon  Kind = "offsets-expire-soon"
 	WentPastLost       Kind = "went-past-lost-records"
-	WentPastRefused    Kind = "went-past-refused"
 	WasReset           Kind = "reset"
 	Deleted            Kind = "deleted"
 	FallingBehind      Kind = "falling-behind"
@@ -48,7 +49,7 @@ const (
 )
 
 var kinds = []Kind{
-	LostRecords, CommitsRefused, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WentPastLost, WentPastRefused, WasReset, Deleted,
+	LostRecords, CommitsRefused, Stuck, NoMembers, RecordsExpireSoon, OffsetsExpireSoon, WentPastLost, WasReset, Deleted,
 	FallingBehind, RepeatedRebalances, LongRebalance, NotMirrored, Expired, Abandoned, NotJudged,
 }
 
@@ -88,7 +89,7 @@ func Urgency(f *Facts, findings []Finding) int {
 		class = 0
 	case has(NoMembers):
 		class = 1
-	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == WentPastRefused, worst == Deleted:
+	case isRead && worst != NotJudged, worst == WasReset, worst == WentPastLost, worst == Deleted:
 		class = 2 // an accident is urgent even in an empty group, because operators stop the consumers for a reset
 	}
 	return class*len(kinds) + worst.Rank()
@@ -117,13 +118,11 @@ func Diagnose(f *Facts, now time.Time) (all []Finding) {
 	if f.Lost == 0 && f.risksExpiry(now) {
 		add(RecordsExpireSoon, f.RecordRetention.soonFrom())
 	}
-	if f.Age >= Late && f.Members == 0 && f.OffsetRetention.EndsSoon(now) {
+	needsCure := f.Refusals.Cause == membercheck.NoMember // until the cure, no offset expires, and an undo is refused
+	if f.Age >= Late && f.Members == 0 && f.OffsetRetention.EndsSoon(now) && !needsCure {
 		add(OffsetsExpireSoon, f.OffsetRetention.soonFrom())
 	}
-	if at := f.Refusals.Passed; !at.IsZero() {
-		add(WentPastRefused, at)
-	}
-	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow {
+	if at := f.Past.Reset.At; !at.IsZero() && now.Sub(at) < ResetWindow && !needsCure {
 		add(f.Past.Reset.Kind(), at)
 	}
 	if isBehind, _ := f.fallsBehind(now); isBehind && !isStuck && !isRefused {

@@ -34,8 +34,6 @@ func Explain(f *Facts, kind Kind, now time.Time) (text, command string) {
 	case OffsetsExpireSoon:
 		r := &f.OffsetRetention
 		text, command = fmt.Sprintf("is %s behind, and its offsets can expire %s, because offsets.retention.minutes is %s", records(f.Records), r.end(now), span(r.Time)), offsets
-	case WentPastRefused:
-		return explainPastRefused(f.Group, ", for example in "+f.Refusals.Partition.String())
 	case WasReset, WentPastLost, Deleted, Expired:
 		return f.Past.Reset.Explain(f.Group)
 	case FallingBehind:

@@ -86,9 +86,6 @@ func (p *past) accident(id string) *lag.Accident {
 	a := &lag.Accident{Cleared: p.clearedAt()}
 	for i := range p.mistakes {
 		reset := p.describe(i)
-		if reset.Kind() == diagnosis.WentPastRefused {
-			continue
-		}
 		if a.Reset.At.IsZero() || reset.CanUndo {
 			a.Reset = reset
 		}
@@ -171,9 +168,6 @@ func (p *past) describe(i int) diagnosis.Reset {
 		r.Event = inspect.FormatEventTime(m.Reverses.At)
 	}
 	changes := slices.DeleteFunc(slices.Clone(m.Reverses.Changes), func(c history.Change) bool { return c.Before.Offset < 0 })
-	if cause.Origin() == history.PastRefused {
-		r.PastRefused = &diagnosis.PastRefused{IsTransactional: cause.IsTransactional(), WithoutOffset: len(cause.Changes) - len(changes)}
-	}
 	undone := slices.DeleteFunc(slices.Clone(changes), func(c history.Change) bool { return !p.isChangedByUndo(m, c) })
 	r.CanUndo = len(undone) > 0 && !m.MaySkip && (m.IsDefault || m.HasUniqueTime)
 	if r.CanUndo {

@@ -52,14 +52,12 @@ func (t *Tracker) List(ctx context.Context, n *coordinator.Node, ids []string, a
 	}), nil
 }
 
-// dismissible returns the accidents of a group that an operator may dismiss, newest first. It leaves out the kind
-// went-past-refused, which needs `kcoord groups cure` and a restart of the application.
+// dismissible returns the accidents of a group that an operator may dismiss, newest first.
 func (p *past) dismissible(id string) (all []Accident) {
 	for i, m := range p.mistakes {
-		if r := p.describe(i); r.Kind() != diagnosis.WentPastRefused {
-			r.Earlier = 0 // the earlier accidents have their own entries
-			all = append(all, Accident{id, r, m.Events})
-		}
+		r := p.describe(i)
+		r.Earlier = 0 // the earlier accidents have their own entries
+		all = append(all, Accident{id, r, m.Events})
 	}
 	return all
 }

@@ -61,7 +61,7 @@ type submission struct {
 // submit checks a plan. Unless dryRun is set, it also makes the changes. The group compares all offsets with the plan
 // and changes them in one step.
 func (pl *Planner) submit(ctx context.Context, plan *Plan, by history.Actor, dryRun bool) (s submission, err error) {
-	s.SetOffsets = group.SetOffsets{Group: plan.Group, DryRun: dryRun, By: withAuthor(by), Detail: plan.Reason}
+	s.SetOffsets = group.SetOffsets{Group: plan.Group, DryRun: dryRun, By: withAuthor(by), Detail: plan.Reason, DespiteRefusals: plan.isCure}
 	if s.Changes, err = changesOf(plan); err != nil {
 		return s, err
 	}
@@ -100,6 +100,8 @@ func (s submission) refusal() error {
 			inUse.Members = append(inUse.Members, cluster.ClassicMember(m))
 		}
 		return inUse
+	case kerr.PolicyViolation.Code:
+		return NeedsCure(s.Group)
 	case kerr.InvalidCommitOffsetSize.Code:
 		return status.Errorf(codes.InvalidArgument, "the %d changes of group %q are too large for one plan: change fewer topics or partitions at a time",
 			len(s.Changes), s.Group)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
@@ -19,17 +18,15 @@ import (
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/history"
 	"github.com/kcoord/kcoord/internal/model/membercheck"
-	"github.com/kcoord/kcoord/internal/text/shell"
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// Choice is the operator's decision for `kcoord groups cure`. After kcoord has refused a commit, another commit may have moved
-// the group's offset past the records that the refused commit covered. The cure either moves that offset back or keeps it.
+// Choice is the operator's decision for `kcoord groups cure`. An auto-commit may have moved the group's offsets past the records of
+// a transaction before kcoord refused that transaction. The cure either moves such offsets back or keeps them.
 type Choice string
 
-// The values of Choice. If the operator makes no choice, the plan moves the offsets back, as with GoBack. But if an offset may
-// have moved past the records of a refused commit, the operator must choose: ApplyCure then rejects a plan that was made without
-// a choice.
+// The values of Choice. Without a choice, the plan moves the offsets back, as with GoBack. But ApplyCure rejects such a plan if an
+// auto-commit may have written an offset of a refused topic.
 const (
 	GoBack Choice = "go-back"
 	Keep   Choice = "keep"
@@ -40,12 +37,13 @@ type Cure struct {
 	Group      string
 	Choice     Choice
 	Partitions inspect.Selection // input partitions that the operator names, in addition to the known ones
-	// Start and Time say where a partition without an offset begins, like Reset.Target and Reset.Number.
+	// Start and Time say where a partition without an offset begins, like Reset.Target and Reset.Number. If Start is ToTime, the
+	// offsets that go back return to their values at that time.
 	Start Target
 	Time  int64
 }
 
-// CurePlan has one change for each input partition. It has no changes if members of the group are consuming.
+// CurePlan has one change for each input partition. If the group has members, it only sets the offsets that are missing.
 type CurePlan struct {
 	Plan
 	Refusals    int64
@@ -54,155 +52,121 @@ type CurePlan struct {
 	TransactionalIDs, Warnings, NextSteps []string
 }
 
-// PlanCure plans the offset changes after which kcoord stops refusing a group's commits. It fails if the group has members that
-// may have fetched their offsets, unless req.Choice is Keep and no offset has to change. In that case it returns a plan without
-// changes, so the members can go on committing.
+// refusedGroup is a group that needs a cure.
+type refusedGroup struct {
+	*inspect.Group
+	group.Refusals
+	inUse error // names the group's members; nil if it has none
+}
+
+// mayBeAutoCommit reports whether a commit outside a transaction may have written an offset.
+func (g *refusedGroup) mayBeAutoCommit(tp entity.TopicPartition, offset int64) bool {
+	exact, has := g.Exact[tp]
+	return offset >= 0 && (!has || exact != offset)
+}
+
+// mayBeAhead reports whether an auto-commit may have moved an offset past the refused records.
+func (g *refusedGroup) mayBeAhead(inputs map[string][16]byte) bool {
+	return slices.ContainsFunc(g.Offsets, func(o cluster.Offset) bool {
+		id, exists := inputs[o.Topic]
+		return exists && g.Record.Covers(o.Topic, id) && g.mayBeAutoCommit(o.TopicPartition(), o.Offset)
+	})
+}
+
+// NeedsCure returns the error for a command that would change a group's offsets before its cure.
+func NeedsCure(id string) error {
+	return status.Errorf(codes.FailedPrecondition, "group %q needs its offsets, because kcoord has refused its transactional commits: %s", id, membercheck.Advice(id))
+}
+
+// PlanCure plans the offsets with which a group goes on after refused commits. It fails if the group has members, unless req.Choice
+// is Keep. The members can then go on committing.
 func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 	if req.Choice != "" && req.Choice != GoBack && req.Choice != Keep {
 		return nil, status.Errorf(codes.InvalidArgument, "the choice %q is unknown: use %q or %q", req.Choice, GoBack, Keep)
 	}
-	stored, g, err := pl.readRefused(ctx, req.Group)
+	g, err := pl.readRefused(ctx, req.Group)
 	if err != nil {
 		return nil, err
 	}
-	inUse := checkNoReaders(stored, g)
-	if inUse != nil && req.Choice != Keep {
-		return nil, inUse
+	if g.inUse != nil && req.Choice != Keep {
+		return nil, fmt.Errorf("%w. Stop the members first. If only a stray producer was refused, stop that producer, and add --keep", g.inUse)
 	}
-	refused, topicIDs, err := pl.findInputs(ctx, stored, g, req.Partitions)
+	inputs, err := pl.findInputs(ctx, g, req.Partitions)
 	if err != nil {
 		return nil, err
 	}
-	inputs := slices.Sorted(maps.Keys(topicIDs))
-	if lacksInputs(req, refused, g) {
-		return nil, askForTopics(req.Group, inputs)
-	}
-	mayBePassed := refused.IsPreceded || !refused.Refusals().Passed.IsZero()
-	plan := &CurePlan{Plan: Plan{Group: req.Group}, Refusals: refused.Count, NeedsChoice: req.Choice == "" && mayBePassed}
-	if plan.Changes, err = pl.cureChanges(ctx, req, refused, inputs); err != nil {
+	mayBeAhead := g.mayBeAhead(inputs)
+	plan := &CurePlan{Plan: Plan{Group: req.Group}, Refusals: g.Record.Count, NeedsChoice: req.Choice == "" && mayBeAhead}
+	if plan.Changes, err = pl.cureChanges(ctx, req, g, inputs, mayBeAhead && req.Choice != Keep); err != nil {
 		return nil, err
-	}
-	for i, c := range plan.Changes {
-		if inUse != nil && *c.New != orMinusOne(c.Current) {
-			return nil, fmt.Errorf("%w. This cure must set the offset of %s-%d", inUse, c.Topic, c.Partition)
-		}
-		plan.Changes[i].TopicID = plannedTopicID(topicIDs[c.Topic])
 	}
 	keepUnmoved(plan.Changes, g.Offsets, false)
-	producers, err := pl.refusedProducers(ctx, refused)
+	producers, err := pl.refusedProducers(ctx, g.Record)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range producers {
 		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
 	}
-	plan.Warnings = slices.Concat(warnOfAbsentTopics(stored, inputs), cureWarnings(req, refused, plan.Changes, inputs))
-	if inUse != nil {
-		plan.Changes = nil
-		plan.Warnings = append(plan.Warnings, "the group's members go on reading. If a refused producer belongs to one of them, stop it first")
-	} else if len(g.Members) > 0 {
-		plan.Warnings = append(plan.Warnings, "the group's members wait for their offsets, and go on directly after the cure. If you have not changed or exempted the application, stop it first")
-	}
+	plan.Warnings = cureWarnings(req, g, slices.Sorted(maps.Keys(inputs)), mayBeAhead)
 	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
-	if mayAutoCommit(refused) {
+	if mayBeAhead && req.Choice != Keep {
 		plan.NextSteps = slices.Insert(plan.NextSteps, 0, "Set enable.auto.commit=false in the application.")
 	}
 	return plan, err
 }
 
-// lacksInputs reports whether the refused commits are the only evidence of the application's input topics. Those commits may name
-// just one of the topics.
-func lacksInputs(req *Cure, refused *membercheck.Record, g *inspect.Group) bool {
-	return len(refused.Topics) > 0 && len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(g.Offsets) == 0
+func (pl *Planner) readRefused(ctx context.Context, id string) (g *refusedGroup, err error) {
+	if pl.Inspector.Node() == nil {
+		return nil, status.Error(codes.Unimplemented, "this server cannot cure groups")
+	}
+	g = new(refusedGroup)
+	g.Refusals, err = inspect.AskGroup[group.Refusals](ctx, pl.Inspector.Coordinator, group.ReadRefusals{Group: id})
+	switch {
+	case err != nil:
+		return nil, err
+	case g.ErrorCode != 0:
+		return nil, inspect.GroupStatus(g.ErrorCode, id)
+	case g.Record == nil:
+		return nil, status.Errorf(codes.NotFound, "group %q has no refused commits to cure: kcoord groups member-check lists such groups", id)
+	}
+	if g.Group, err = pl.readGroup(ctx, id, g.Record.IsGuarded); err != nil {
+		return nil, err
+	}
+	g.inUse = checkUnused(g.Group)
+	return g, nil
 }
 
-func askForTopics(id string, known []string) error {
-	format, values := "kcoord groups cure %s", []any{id}
-	for _, topic := range known {
-		format, values = format+" --topic %s", append(values, topic)
-	}
-	return status.Errorf(codes.InvalidArgument, "group %q has no offsets yet, so name all topics that its application reads. If it reads no others, run: %s",
-		id, shell.Command(format, values...))
-}
-
-func mayAutoCommit(refused *membercheck.Record) bool {
-	return refused.IsPreceded || refused.HasPlainCommit
-}
-
-// readRefused returns kcoord's record of a group's refused commits, and the group itself.
-func (pl *Planner) readRefused(ctx context.Context, id string) (*membercheck.Record, *inspect.Group, error) {
-	node := pl.Inspector.Node()
-	if node == nil {
-		return nil, nil, status.Error(codes.Unimplemented, "this server cannot cure groups")
-	}
-	s, err := node.Inspect(ctx, entity.Name{Kind: entity.Group, ID: id})
-	if err != nil {
-		return nil, nil, inspect.Status(err)
-	}
-	stored := membercheck.Stored(s)
-	if stored == nil {
-		return nil, nil, status.Errorf(codes.NotFound, "group %q has no refused commits to cure: kcoord groups member-check lists such groups", id)
-	}
-	g, err := pl.readGroup(ctx, id, s.IsGuarded)
-	if err != nil {
-		return nil, nil, err
-	}
-	refused := membercheck.Decode(stored)
-	if refused.IsGuarded { // the broker owns the group, so refused may lack the latest commits: add them from the broker's offsets
-		for _, o := range g.Offsets {
-			refused.Commit(time.Now(), []membercheck.Offset{{TopicPartition: o.TopicPartition(), Offset: o.Offset}})
-		}
-	}
-	return refused, g, nil
-}
-
-// checkNoReaders fails if a member of the group may already have fetched a committed offset.
-func checkNoReaders(refused *membercheck.Record, g *inspect.Group) error {
-	readers := *g
-	readers.Members = slices.DeleteFunc(slices.Clone(g.Members), func(m cluster.Member) bool { return refused.IsWaiting(m.ID) })
-	if len(g.Members) > 0 && len(readers.Members) == 0 {
-		return nil
-	}
-	if err := checkUnused(&readers); err != nil {
-		return fmt.Errorf("%w. Stop the members first. Only a cure with --keep that changes no offset works while they read", err)
-	}
-	return nil
-}
-
-// findInputs returns a copy of the record of refused commits, and the ids of the topics that the application is known to read.
-// Both results leave out deleted topics.
-func (pl *Planner) findInputs(ctx context.Context, refused *membercheck.Record, g *inspect.Group, named inspect.Selection) (*membercheck.Record, map[string][16]byte, error) {
-	known := slices.AppendSeq(slices.Clone(refused.Inputs), maps.Keys(refused.Topics))
+// findInputs returns the ids of the topics that the application is known to read. It leaves out deleted topics.
+func (pl *Planner) findInputs(ctx context.Context, g *refusedGroup, named inspect.Selection) (map[string][16]byte, error) {
+	known := slices.Concat(g.Record.Inputs, g.Record.TopicNames())
 	for _, o := range g.Offsets {
 		known = append(known, o.Topic)
 	}
 	asked := slices.DeleteFunc(named.Topics(), func(name string) bool { return !entity.IsTopicName(name) }) // drop invalid names here; PlanReset reports them
 	topics, err := pl.Broker.CurrentTopics(ctx, slices.Compact(slices.Sorted(slices.Values(append(asked, known...)))))
 	if err != nil {
-		return nil, nil, status.Error(codes.Unavailable, err.Error())
+		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	current := func(name string) ([16]byte, bool) {
-		return topics[name].ID, !errors.Is(topics[name].Err, kerr.UnknownTopicOrPartition)
-	}
-	known = slices.DeleteFunc(known, func(name string) bool {
-		_, exists := current(name)
-		return !exists
-	})
+	known = slices.DeleteFunc(known, func(name string) bool { return errors.Is(topics[name].Err, kerr.UnknownTopicOrPartition) })
 	inputs := map[string][16]byte{}
 	for _, name := range append(known, named.Topics()...) {
 		inputs[name] = topics[name].ID
 	}
-	return refused.WithoutEnded(current), inputs, nil
+	return inputs, nil
 }
 
 // cureChanges returns the new offset of each partition that the application reads. It never moves an offset forward, except to
 // the partition's log start offset.
-func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *membercheck.Record, inputs []string) (changes []Change, _ error) {
+//
+// If goesBack is true, each offset that an auto-commit may have written goes back, in all topics. An auto-commit also covers the
+// records that the application has polled but not processed.
+func (pl *Planner) cureChanges(ctx context.Context, req *Cure, g *refusedGroup, inputs map[string][16]byte, goesBack bool) (changes []Change, _ error) {
 	if len(inputs) == 0 {
 		return nil, nil
 	}
-	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true, AllowMembers: true, MayAskBroker: refused.IsGuarded}
-	for _, topic := range inputs {
+	reset := Reset{Group: req.Group, Target: ToEarliest, RefuseFuture: true, AllowMembers: true, MayAskBroker: g.Record.IsGuarded}
+	for _, topic := range slices.Sorted(maps.Keys(inputs)) {
 		reset.Partitions = append(reset.Partitions, entity.TopicPartitions{Topic: topic})
 	}
 	earliest, err := pl.PlanReset(ctx, &reset)
@@ -216,30 +180,26 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, refused *memberch
 	if err != nil {
 		return nil, err
 	}
-	var earlier map[entity.TopicPartition]int64
-	if req.Choice != Keep {
-		if earlier, err = pl.Inspector.Node().OffsetsBeforeRefusals(ctx, req.Group, refused); err != nil {
-			return nil, inspect.Status(err)
-		}
+	back, err := pl.readWayBack(ctx, req, g, inputs, starts)
+	if err != nil {
+		return nil, err
 	}
 	for _, c := range earliest.Changes {
-		tp, committed, logStart := entity.PartitionOf(c.Topic, c.Partition), orMinusOne(c.Current), *c.New
-		to := committed
-		if req.Choice != Keep {
-			to = refused.WayBack(tp, committed, earlier)
-		}
+		tp, to, logStart := entity.PartitionOf(c.Topic, c.Partition), orMinusOne(c.Current), *c.New
+		isRefused := g.Record.Covers(tp.Topic, inputs[tp.Topic])
 		isLeftOut := slices.Contains(req.Partitions.Topics(), tp.Topic) && !req.Partitions.Has(tp.Topic, tp.Number)
 		switch {
-		case committed < 0 && isLeftOut && refused.Find(tp) == nil:
+		case g.inUse != nil && (to >= 0 || !isRefused || g.Record.IsGuarded), to < 0 && isLeftOut && !isRefused:
 			continue
-		case to < 0 && committed < 0:
-			to, c.Note = starts[tp], "it has no offset"
 		case to < 0:
-			to, c.Note = max(min(starts[tp], committed), logStart), "kcoord knows no offset from before the refusal"
-		case to < logStart:
-			to, c.Note = logStart, fmt.Sprintf("offset %d is before the log", to)
+			to, c.Note = starts[tp], "it has no offset"
+		case goesBack && g.mayBeAutoCommit(tp, to):
+			to, c.Note = back.from(tp, to)
 		}
-		c.New = new(to)
+		if 0 <= to && to < logStart {
+			c.Note = fmt.Sprintf("offset %d is before the log", to)
+		}
+		c.New, c.TopicID = new(max(to, logStart)), plannedTopicID(inputs[tp.Topic])
 		changes = append(changes, c)
 	}
 	return changes, nil
@@ -273,34 +233,21 @@ func (pl *Planner) chosenStarts(ctx context.Context, req *Cure, reset Reset, ear
 	return starts, nil
 }
 
-// warnOfAbsentTopics warns of the topics that have refused commits but seem deleted. The operator should confirm their deletion,
-// because the brokers can leave out a topic that exists.
-func warnOfAbsentTopics(stored *membercheck.Record, inputs []string) []string {
-	absent := slices.DeleteFunc(slices.Sorted(maps.Keys(stored.Topics)), func(topic string) bool { return slices.Contains(inputs, topic) })
-	if len(absent) == 0 {
-		return nil
+func cureWarnings(req *Cure, g *refusedGroup, inputs []string, mayBeAhead bool) (all []string) {
+	refused := g.Record
+	if absent := slices.DeleteFunc(refused.TopicNames(), func(topic string) bool { return slices.Contains(inputs, topic) }); len(absent) > 0 {
+		all = append(all, fmt.Sprintf("the brokers do not list %s, so the cure sets no offsets for them. If these topics were not deleted, wait until they return",
+			table.FirstNames(absent, 10)))
 	}
-	return []string{fmt.Sprintf("the brokers do not list %s, so the cure deletes that way back. If nobody has deleted these topics, wait until they return",
-		table.FirstNames(absent, 10))}
-}
-
-func cureWarnings(req *Cure, refused *membercheck.Record, changes []Change, inputs []string) (all []string) {
-	var unread []string
-	for _, c := range changes {
-		if p := refused.Find(entity.PartitionOf(c.Topic, c.Partition)); p != nil && (*c.New > p.WayBack || p.IsPassed) && *c.New >= max(p.Refused, 1) {
-			unread = append(unread, fmt.Sprintf("%s-%d", c.Topic, c.Partition))
-		}
+	if mayBeAhead && req.Choice == Keep {
+		all = append(all, "if an auto-commit has moved the offsets past the refused records, the application will not read these again")
 	}
-	if len(unread) > 0 {
-		all = append(all, fmt.Sprintf("the new offsets are past the refused records of %s, so the application will not read these again", table.FirstNames(unread, 10)))
+	if req.Start == ToLatest {
+		all = append(all, "partitions without an offset start at their end, so the application will not read their refused records again")
 	}
-	if mayAutoCommit(refused) {
-		all = append(all, "another commit may have moved the offsets past the refused records, as an auto-commit does. Consumers would then skip them")
-	}
-	if refused.IsPreceded && req.Choice != Keep {
-		all = append(all, "the way back is an earlier offset from the history, or else the start of the log, so records can repeat")
-	}
-	if len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(inputs) > 0 {
+	if g.inUse != nil {
+		all = append(all, "the group's members go on. If a refused producer belongs to one of them, stop it first, or it skips the refused records")
+	} else if len(refused.Inputs) == 0 && len(req.Partitions) == 0 && len(inputs) > 0 {
 		all = append(all, fmt.Sprintf("if the application reads other topics than %s, name them with --topic", table.FirstNames(inputs, 10)))
 	}
 	if len(refused.Producers) == membercheck.MaxProducers {
@@ -330,20 +277,18 @@ type Cured struct {
 // again if an earlier step fails.
 func (pl *Planner) ApplyCure(ctx context.Context, plan *CurePlan, by history.Actor, caller txn.Client) (a Cured, _ error) {
 	if plan.NeedsChoice {
-		return a, status.Errorf(codes.InvalidArgument, "a commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)
+		return a, status.Errorf(codes.InvalidArgument, "an auto-commit may have passed the refused records of group %q: make a plan with the choice %q or %q", plan.Group, GoBack, Keep)
 	}
-	refused, g, err := pl.readRefused(ctx, plan.Group)
+	g, err := pl.readRefused(ctx, plan.Group)
 	if err != nil {
 		return a, err
 	}
-	if err := checkNoReaders(refused, g); err != nil && len(plan.Changes) > 0 {
-		return a, err
-	}
+	refused := g.Record
 	stillRuns := status.Errorf(codes.FailedPrecondition, "kcoord has refused another commit of group %q since the plan was made: stop the refused producer, and cure the group again", plan.Group)
 	if refused.Count != plan.Refusals {
 		return a, stillRuns
 	}
-	plan.Reason, plan.IsAtBroker = history.Cured.Phrase(), refused.IsGuarded
+	plan.Reason, plan.IsAtBroker, plan.isCure = history.Cured.Phrase(), refused.IsGuarded, true
 	if _, err := pl.submit(ctx, &plan.Plan, by, true); err != nil { // check the plan before any producer is fenced
 		return a, err
 	}

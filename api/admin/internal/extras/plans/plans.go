@@ -48,6 +48,7 @@ type Plan struct {
 	MayImport    bool // the plan is allowed to take the group from the broker
 	MayOverwrite bool // such an import is allowed to lower the broker's offsets
 	CreatesGroup bool
+	isCure       bool
 
 	// LeftOut has the offline partitions that the plan does not change.
 	LeftOut      []entity.TopicPartition

@@ -233,8 +233,6 @@ func (p *restorePlanner) undo(r restore.Result, missing, advice string) error {
 	case r.Reverses.Origin() == history.Undone:
 		p.warn("the latest change is itself an undo, so this plan brings the original change back: to go further back, use `%s`",
 			shell.Command("kcoord offsets restore %s --at TIME", p.group))
-	case r.Reverses.Origin() == history.PastRefused:
-		p.warn("stop the application first; it will read the refused records again, and all later ones")
 	case r.Reverses.Kind == history.Jump && r.Reverses.Doubt != history.Certain:
 		p.warn("kcoord cannot tell whether the consumers have skipped these records or read them")
 	}

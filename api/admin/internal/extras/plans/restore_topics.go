@@ -38,7 +38,7 @@ func plannedTopicID(id [16]byte) *string {
 
 // fitToTopics checks the offsets to restore against the broker's current topics, and completes the plan.
 func (p *restorePlanner) fitToTopics(r restore.Result, isForTime bool) (err error) {
-	isJump := r.Reverses.Kind == history.Jump && r.Reverses.Origin() != history.PastRefused // a jump may also affect other partitions; the exception is a jump past a refused commit, because that commit names all of them
+	isJump := r.Reverses.Kind == history.Jump // a jump may also affect other partitions
 	partitions := slices.Collect(maps.Keys(r.Targets))
 	if isJump {
 		partitions = slices.AppendSeq(partitions, maps.Keys(p.current))
