@@ -3,6 +3,7 @@
 package survival
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -53,7 +54,8 @@ type app struct {
 	t    *testing.T
 	name string
 
-	isEndReported bool // an operation has already reported that this process exited or hung
+	protocol      string // if set, it replaces the protocol in the name at the next start
+	isEndReported bool   // an operation has already reported that this process exited or hung
 
 	mu          sync.Mutex
 	process     *rig.Process
@@ -70,7 +72,7 @@ func (a *app) isCopy() bool { return strings.HasSuffix(a.name, apps.Copy) }
 
 func (a *app) start(bootstrap []string, user string) {
 	described := describeApp(a.name, bootstrap)
-	described.User = user
+	described.User, described.Kind = user, cmp.Or(a.protocol, described.Kind)
 	cmd := described.Command(a.t)
 	a.isEndReported = false
 	a.mu.Lock()

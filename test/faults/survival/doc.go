@@ -42,6 +42,12 @@
 // The tests TestWaitFor* let plain consumers wait for a held group and for a stopped broker. Each must then read from its
 // committed offset, without a restart. They take about seven minutes, and add librdkafka 1.9.
 //
+// # Restores
+//
+// TestRestores runs all applications through a forced downgrade with each of its two ways back, through the restore of a backup, and
+// through the recovery of a quorum. It restarts an application only where the manual says so. kcoord stops only while all records
+// are committed, so each output must be an exact copy. The test takes about six minutes.
+//
 // # Aborts
 //
 // TestAbortAfterCrash lets ten libraries abort a transaction during which kcoord has crashed, with an id of each owner. Each
@@ -73,6 +79,7 @@
 //	kafkajs        kafkajs_open.js may take 30 s to connect    The default of 1 s is too short for a busy machine
 //	kafka-python   Its loop patches await_ready                It hangs for good once its coordinator refuses a connection
 //	kafka-python   A poll waits for 300 s                      A poll that times out during a join can lose the assignment
+//	kafka-python   In TestRestores, its consumer may exit      poll can raise an error while all brokers refuse connections
 //	librdkafka     Its loop repeats committed()                The call fails with NOT_COORDINATOR after the coordinator has moved
 //	aiokafka       A rebalance waits for the transaction       It does not wait for pending offsets, and would repeat records
 //	franz-go       Its loop creates a new client if End        It gives up after two failed lookups in a row: see

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	appPattern       = flag.String("apps", "", "regular expression that selects the applications of TestTable and TestUpgrade")
+	appPattern       = flag.String("apps", "", "regular expression that selects the applications of TestTable, TestUpgrade and TestRestores")
 	operationPattern = flag.String("operations", "", "regular expression that selects the operations of TestTable")
 )
 
