@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/IBM/sarama"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -26,7 +27,8 @@ func TestSaramaWithoutMember(t *testing.T) {
 	} else {
 		t.Logf("sarama's error: %v", err)
 	}
-	if at, err := g.admin.committed(g.id, topic, partitions); err != nil || len(at) > 0 {
+	// sarama's admin client names the partitions as a consumer does, so it would wait for the cure.
+	if at, err := kadm.NewClient(k.client()).FetchOffsets(t.Context(), g.id); err != nil || len(at) > 0 {
 		t.Errorf("committed is %v, %v", at, err)
 	}
 }

@@ -40,7 +40,7 @@ func TestStreamsGroupKeepsTheMemberCheck(t *testing.T) {
 	c.kcoord.CrashAndRestart()
 	app.process()
 	c.expectOutput(`(?m)^sum +refused (?s:.*)kcoord groups cure sum`, "groups", "member-check")
-	c.expectOutput(`(?m)^sum .*went-past-refused`, "groups", "list", "-o", "wide")
+	c.expectOutput(`(?m)^sum .*commits-refused`, "groups", "list", "-o", "wide")
 	c.expectOutput(`Cured group`, "groups", "cure", "sum", "--keep", "--yes")
 	c.expectOutput(`cure of refused commits`, "groups", "history", "sum")
 
@@ -52,15 +52,15 @@ func TestStreamsGroupKeepsTheMemberCheck(t *testing.T) {
 		t.Error("the log lacks the audit lines of the give-back and the take")
 	}
 
-	// The cure sets the offsets at the broker.
+	// The cure sets the offsets at the broker. kcoord cannot know who wrote them, so they go back to the start of the log.
 	app.stop()
 	commit("stray", rig.Member{}, refusal)
 	before := kcoord.Offset("sum", "numbers")
-	kcoord.Commit("sum", "numbers", before+1)
 	c.expectOutput(`Cured group`, "groups", "cure", "sum", "--go-back", "--yes")
-	if got := kcoord.Offset("sum", "numbers"); got != before {
-		t.Errorf("the offset is %d after the cure, want %d", got, before)
+	if got := kcoord.Offset("sum", "numbers"); got != 0 {
+		t.Errorf("the offset is %d after the cure, want 0", got)
 	}
+	kcoord.Commit("sum", "numbers", before)
 	app.start("classic")
 	commit("stray", rig.Member{}, refusal)
 	app.process()

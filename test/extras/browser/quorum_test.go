@@ -28,7 +28,7 @@ func TestQuorum(t *testing.T) {
 			leader.join(group, fmt.Sprint(group, "-", i+1))
 		}
 	}
-	leader.refuse("reports-1", rig.Member{Group: "reports", Generation: -1}, 3) // enough for the finding commits-refused
+	leader.refuse("reports-1", rig.Member{Group: "reports", Generation: -1}, 3)
 
 	b := newTab(t, leader.Node)
 	b.open("/")

@@ -39,7 +39,7 @@
 //
 // # Waits
 //
-// The tests TestWaitFor* let plain consumers wait for a held group and for a stopped broker. Each must then read from its
+// The tests TestWaitFor* let plain consumers wait for their group's cure and for a stopped broker. Each must then read from its
 // committed offset, without a restart. They take about seven minutes, and add librdkafka 1.9.
 //
 // # Restores

@@ -35,8 +35,8 @@ const (
 	firstOffset, firstEnd = 10, 20
 
 	brokerOutage = 2 * time.Minute
-	// holdTime exceeds the sessions of all libraries, and Java's default.api.timeout.ms.
-	holdTime = 70 * time.Second
+	// cureDelay exceeds the sessions of all libraries, and Java's default.api.timeout.ms.
+	cureDelay = 70 * time.Second
 	// resumeLimit is how long all consumers together may take to read their records after a wait.
 	resumeLimit = 2 * time.Minute
 )
@@ -106,8 +106,8 @@ func commitAll(at *rig.Cluster, group string, offset int64) {
 	})
 }
 
-// hold lets an auto-commit pass a record whose transaction was refused. The way back is firstOffset.
-func (w *waits) hold(waiters []*waiter) {
+// refuse lets kcoord refuse a stray producer's commit for each group. Plain commits wrote the offsets, so consumers then wait.
+func (w *waits) refuse(waiters []*waiter) {
 	for _, c := range waiters {
 		producer := w.kcoord.NewProducer(c.app.Name, rig.V1)
 		w.kcoord.Do("the refusal of "+c.app.Name, func(leader *rig.Node) error {
@@ -118,7 +118,6 @@ func (w *waits) hold(waiters []*waiter) {
 			return cmp.Or(err, errors.New("the offset was accepted"))
 		})
 		producer.Abort()
-		w.kcoord.Commit(c.app.Name, inputTopic, firstEnd-1)
 	}
 }
 
@@ -127,7 +126,7 @@ func (w *waits) cure(waiters []*waiter) {
 		if read := c.offsets(); len(read) > 0 {
 			w.t.Errorf("%s has read %v before the cure", c.app.Name, read)
 		}
-		w.kcoord.Admin("groups", "cure", c.app.Name, "--go-back", "--yes")
+		w.kcoord.Admin("groups", "cure", c.app.Name, "--keep", "--yes")
 	}
 }
 
@@ -238,20 +237,20 @@ func (w *waits) check(want func(*waiter) fate) {
 	w.t.Logf("\n%s", &table)
 }
 
-// TestWaitForHeldGroup also changes the coordinator and the assignment while the consumers wait.
-func TestWaitForHeldGroup(t *testing.T) {
+// TestWaitForCure also changes the coordinator and the assignment while the consumers wait.
+func TestWaitForCure(t *testing.T) {
 	w := startWaits(t, rig.Gateways)
-	held := w.add("held", w.kcoord, w.kcoord.Seeds()...)
-	w.hold(held)
-	w.start(held)
-	w.awaitMembers(held)
-	time.Sleep(holdTime)
+	refused := w.add("refused", w.kcoord, w.kcoord.Seeds()...)
+	w.refuse(refused)
+	w.start(refused)
+	w.awaitMembers(refused)
+	time.Sleep(cureDelay)
 	w.kcoord.TransferTo(w.kcoord.Others(w.kcoord.Leader())[0])
-	w.start(held)
-	w.awaitMembers(held)
-	time.Sleep(holdTime / 3) // the first members give up partitions
-	w.cure(held)
-	w.awaitEachMember(held)
+	w.start(refused)
+	w.awaitMembers(refused)
+	time.Sleep(cureDelay / 3) // the first members give up partitions
+	w.cure(refused)
+	w.awaitEachMember(refused)
 	w.check(func(*waiter) fate { return survived })
 }
 
@@ -262,14 +261,14 @@ func TestWaitForBrokers(t *testing.T) {
 	alone, direct, seeds := rig.WithoutKcoord(w.broker), w.broker.Client.Advertised, w.kcoord.Seeds()
 	running := append(w.add("running, Kafka", alone, direct), w.add("running, kcoord", w.kcoord, seeds...)...)
 	starting := append(w.add("starting, Kafka", alone, direct), w.add("starting, kcoord", w.kcoord, seeds...)...)
-	held := w.add("held, kcoord", w.kcoord, seeds...)
-	w.hold(held)
+	refused := w.add("refused, kcoord", w.kcoord, seeds...)
+	w.refuse(refused)
 	w.start(running)
 	w.start(running)
 	w.awaitMembers(running)
 	w.awaitRecords(running)
-	w.start(held)
-	w.awaitMembers(held)
+	w.start(refused)
+	w.awaitMembers(refused)
 
 	w.broker.Stop()
 	for _, c := range running {
@@ -281,7 +280,7 @@ func TestWaitForBrokers(t *testing.T) {
 	w.broker.Start()
 
 	w.write(firstEnd)
-	w.cure(held)
+	w.cure(refused)
 	w.check(func(c *waiter) fate {
 		if slices.Contains(starting, c) && slices.Contains(needBrokersToStart, c.library) {
 			return exited

@@ -70,7 +70,7 @@ func TestOutsiderCommit(t *testing.T) {
 				offsets, _ := kadm.NewClient(client).FetchOffsets(t.Context(), exempt)
 				return offsets[name][0].At == 5
 			})
-			// Only a list shows the offset. The group is held, because its plain commit is past the refused offset.
+			// Only a list shows the offset. Consumers wait until the cure, because a plain commit wrote it.
 			listed, err := kadm.NewClient(client).FetchOffsets(t.Context(), name)
 			if got := listed[name][0].At; err != nil || got != 900 {
 				t.Errorf("the offset is %d, want 900: %v", got, err)
