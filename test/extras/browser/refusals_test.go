@@ -39,23 +39,32 @@ func (d dev) refuse(name string, as rig.Member, commits int) {
 	}
 }
 
-// TestCure has one refusal and no lag, so the group never gets a finding. The cure moves no offset.
+// TestCure resets the group before the refusal, so that its page has an undo to offer. The cure moves no offset.
 func TestCure(t *testing.T) {
+	const commands = `$$("#attention .copy, #undo .copy, #history .copy").map(e => e.previousElementSibling.textContent)`
 	d := startDev(t)
+	d.produce(d.client, 10)
 	d.commitBehind("billing", 0)
+	d.resetAsTool("billing", "adminclient-1")
+	b := newTab(t, d.Node)
+	b.open("/group?id=billing")
+	b.await(commands, "^kcoord offsets undo billing ")
+
 	d.refuse("billing-3", rig.Member{Group: "billing", Generation: -1}, 1)
 	cure := "kcoord groups cure billing --admin " + d.Settings["admin"]
-	b := newTab(t, d.Node)
 	b.open("/transactions")
 	b.await(`$$("#refusals .copy").map(e => e.previousElementSibling.textContent)`, "^"+cure+"$")
 	b.open("/group?id=billing")
-	b.see("#attention", `^Needs attention kcoord has refused 1 transactional commit without a member, the last one from billing-3 at .* `+cure+"Copy")
+	b.see("#attention", `^Needs attention The group needs a cure: kcoord has refused 1 transactional commit without a member .* "billing-3" at .* `+cure+"Copy")
+	b.await(commands, "^"+cure+"$")
+	b.expect(`$$("#undo").length`, "0")
 	b.inspect("group-refused")
 
-	d.paste(cure)
+	d.paste(cure + " --keep") // plain commits wrote the offsets, so the cure needs a choice
 	b.open("/group?id=billing")
 	b.see("#history tbody", `^\w+ \d+ \S+ UTC cure The group's refusals have ended\. No offset has changed\. \S+`)
-	b.expect(`$$("#attention, #undo, #history .command").length`, "0")
+	b.expect(`$$("#history tbody tr:first-child .command").length`, "0")
+	b.await(commands, "^kcoord offsets undo billing ")
 	b.follow(`#title a[href^="records"]`)
 	b.await(offsetsWithTopicID, "^true,true,true$")
 	b.open("/events")

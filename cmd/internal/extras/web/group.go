@@ -99,7 +99,7 @@ func loadGroup(ctx context.Context, v *view) any {
 	g.Events = pageOf(v, "events", newestFirst(exact), 10)
 	samples := progress.GetEvents()
 	change := slices.DeleteFunc(newestFirst(changes.GetEvents()), func(e event) bool { return !e.IsUndoable() || e.IsWork() })
-	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) && g.refusedCheck() == nil {
+	if len(change) > 0 && (change[0].GetAtMs() >= since || g.IsGone()) && !g.NeedsCure() {
 		g.Undo = g.loadUndo(ctx, change[0])
 	}
 	// The history has periodic samples of the offsets. The chart's lines begin with the last sample before the time range. Leave

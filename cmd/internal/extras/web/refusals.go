@@ -61,6 +61,9 @@ func (g *groupView) refusedCheck() *adminpb.MemberCheck {
 	return nil
 }
 
+// NeedsCure reports whether kcoord refuses to change the group's offsets until a cure.
+func (g *groupView) NeedsCure() bool { return g.refusedCheck() != nil }
+
 // refusal returns a finding if kcoord has refused transactional commits of the group because they named no member. It returns nil
 // if a finding in shown already suggests the command kcoord groups cure.
 //
