@@ -112,6 +112,21 @@ func (e *entry) mayCommitPlain(r Commit) int16 {
 	return unknownMemberID
 }
 
+// repeatsOffsets reports whether a commit only repeats committed or pending offsets, as the auto-commits of an exactly-once
+// application do. Such a commit of a classic member succeeds without a write. After an error, Java's consumer would rejoin, and
+// then wait for the offsets that its earlier auto-commits have written.
+func (m *Machine) repeatsOffsets(e *entry, r Commit) bool {
+	g := m.hard.Group(e.id)
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			if metadata, _ := m.metadataOf(t.Topic, p.Metadata); !g.HasValue(t.Topic, p.Partition, p.Offset, metadata) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // withholds reports whether consumers must wait for a partition's offset.
 func (m *Machine) withholds(e *entry, topic string, topicID [16]byte, partition int32) bool {
 	if !e.refused.Covers(topic, topicID) {

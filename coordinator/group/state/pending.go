@@ -218,6 +218,21 @@ func (s *Groups) Epoch(producerID int64) int16 {
 // Pending returns the number of pending records.
 func (g *Group) Pending() int { return g.pendingCount }
 
+// HasValue reports whether a partition's committed offset, or one of its pending offsets, has this value and metadata. The Group
+// may be nil.
+func (g *Group) HasValue(topic string, partition int32, offset int64, metadata string) bool {
+	if g == nil {
+		return false
+	}
+	for _, p := range g.pending {
+		if rec, has := p[recordKey{kind: KindOffset, topic: topic, partition: partition}]; has && rec.Offset.Offset == offset && rec.Offset.Metadata == metadata {
+			return true
+		}
+	}
+	o, has := g.Offset(topic, partition)
+	return has && o.Offset == offset && o.Metadata == metadata
+}
+
 // HasPending reports whether a partition has a pending offset, with a key of any version.
 func (g *Group) HasPending(topic string, partition int32) bool {
 	if len(g.pending) == 0 {
