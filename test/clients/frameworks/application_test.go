@@ -23,6 +23,7 @@ const (
 	// springLog selects the logger of the JDK, because Spring's errors do not appear in the log of slf4j-simple.
 	springLog   = "-Dorg.apache.commons.logging.LogFactory=org.apache.commons.logging.impl.LogFactoryImpl"
 	positionLog = "-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.consumer.internals.SubscriptionState=info"
+	fetchLog    = "-Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.consumer.internals.ConsumerCoordinator=debug"
 )
 
 type framework struct {
@@ -30,10 +31,28 @@ type framework struct {
 	attempts int    // how often it tries a record before it goes on
 	failure  string // its log has this text once for each failed attempt
 	// A framework has either a class path or a package for Python.
-	classPath   func() (string, error)
-	python      string
-	autoCommits bool
+	classPath func() (string, error)
+	python    string
+	commits   commits // only for Python
 }
+
+// commits is the last argument of testdata/copy_app.py.
+type commits string
+
+const (
+	byDefault    commits = "defaults" // both libraries auto-commit every five seconds, and when they stop
+	earlyCommits commits = "early-commits"
+	manually     commits = "manual"
+)
+
+func (f framework) with(c commits) framework {
+	f.commits = c
+	return f
+}
+
+func (f framework) autoCommits() bool { return f.commits == byDefault || f.commits == earlyCommits }
+
+func (f framework) String() string { return strings.TrimSuffix(f.name+"-"+string(f.commits), "-") }
 
 var (
 	spring = framework{name: "Spring", attempts: 10, failure: "Transaction rolled back",
@@ -44,10 +63,11 @@ var (
 			"io.micronaut:micronaut-inject-java:4.10.15", "io.micronaut:micronaut-inject:4.10.15", "io.micronaut:micronaut-messaging:4.10.15",
 			"io.micronaut:micronaut-json-core:4.10.15", "io.micronaut:micronaut-jackson-databind:4.10.15", "io.micronaut.kafka:micronaut-kafka:5.9.0")}
 
-	frameworks = []framework{spring, micronaut}
+	aiokafka   = framework{name: "aiokafka", attempts: 1, failure: "was not copied", python: "aiokafka==0.15.0", commits: byDefault}
+	librdkafka = framework{name: "librdkafka", attempts: 1, failure: "was not copied", python: rig.ConfluentKafka, commits: byDefault}
 
-	aiokafka   = framework{name: "aiokafka", attempts: 1, failure: "was not copied", python: "aiokafka==0.15.0"}
-	librdkafka = framework{name: "librdkafka", attempts: 1, failure: "was not copied", python: rig.ConfluentKafka}
+	inJava     = []framework{spring, micronaut}
+	frameworks = []framework{spring, micronaut, aiokafka, librdkafka}
 )
 
 // compileOnce runs the compiler itself, because rig.Java would leave out Micronaut's annotation processors.
@@ -77,11 +97,14 @@ type application struct {
 
 	written, copied []string
 	failures        int // the failed attempts in the log after the latest feed
+	mayRepeat       int // the number of copied records that a cure has gone back over
 }
+
+func groupOf(t *testing.T) string { return strings.ReplaceAll(t.Name(), "/", ".") }
 
 func newApplication(t *testing.T, f framework, broker *rig.Broker, address rig.Address) *application {
 	t.Helper()
-	group := fmt.Sprintf("%s.%s.%t", strings.ReplaceAll(t.Name(), "/", "."), f.name, f.autoCommits)
+	group := groupOf(t) + "." + f.String()
 	a := &application{framework: f, t: t, group: group, address: address}
 	broker.CreateTopic(a.group+"-in", partitions, 1)
 	broker.CreateTopic(a.group+"-out", 1, 1)
@@ -99,12 +122,11 @@ func (a *application) command() *exec.Cmd {
 	if a.python != "" {
 		python, err := rig.Python(a.python)
 		rig.Check(a.t, err)
-		commits := map[bool]string{true: "auto-commit", false: "manual"}[a.autoCommits]
-		return exec.CommandContext(a.t.Context(), python, "testdata/copy_app.py", a.name, string(a.address), a.group, commits)
+		return exec.CommandContext(a.t.Context(), python, "testdata/copy_app.py", a.name, string(a.address), a.group, string(a.commits))
 	}
 	classPath, err := a.classPath()
 	rig.Check(a.t, err)
-	return rig.Java(a.t.Context(), classPath, springLog, positionLog,
+	return rig.Java(a.t.Context(), classPath, springLog, positionLog, fetchLog,
 		"-Dgroup="+a.group, "-Dkafka.bootstrap.servers="+string(a.address), "copy."+a.name+"Copy")
 }
 
@@ -112,10 +134,11 @@ func (a *application) command() *exec.Cmd {
 func (a *application) startAsNewGroup() {
 	a.t.Helper()
 	a.start()
-	if a.python != "" { // it begins at the start of the input
-		return
+	text := "Resetting offset"
+	if a.python != "" {
+		text = "has a position"
 	}
-	rig.Await(a.t, "the consumer's first positions", func() bool { return strings.Count(a.process.Log(), "Resetting offset") >= partitions })
+	rig.Await(a.t, "the consumer's first positions", func() bool { return strings.Count(a.process.Log(), text) >= partitions })
 }
 
 func (a *application) stop() {
@@ -153,7 +176,7 @@ func (a *application) feed() (isCopied bool) {
 		if !a.process.Runs() {
 			a.t.Fatal("the application has ended")
 		}
-		output := a.output()
+		output := slices.Compact(a.output())
 		isCopied = slices.Equal(output[max(0, len(output)-partitions):], latest)
 		return isCopied || a.countFailures() >= a.failures+partitions*a.attempts
 	})
@@ -171,10 +194,14 @@ func (a *application) expectRefusals() {
 	}
 }
 
-// expectExactCopy writes more records. Once they are copied, no earlier record can still follow.
-func (a *application) expectExactCopy() {
+// expectCopy writes more records, and checks that the output lacks none. Once they are copied, no earlier record can still follow.
+func (a *application) expectCopy() {
 	a.t.Helper()
-	if !a.feed() || !slices.Equal(a.output(), a.written) {
-		a.t.Fatalf("the output is %v, and the input is %v", a.output(), a.written)
+	isCopied := a.feed()
+	output := a.output()
+	distinct := slices.Compact(slices.Clone(output))
+	a.t.Logf("%s: of %d records, %d are lost and %d are repeated", a.framework, len(a.written), len(a.written)-len(distinct), len(output)-len(distinct))
+	if !isCopied || !slices.Equal(distinct, a.written) || len(output)-len(distinct) > a.mayRepeat {
+		a.t.Fatalf("the output is %v, and the input is %v", output, a.written)
 	}
 }

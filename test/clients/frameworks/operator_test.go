@@ -3,9 +3,11 @@
 package frameworks
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -65,70 +67,100 @@ func (o *operator) setEntry(a *application, entry string) {
 	}
 }
 
+// startAsNewGroup returns a running application that has no offsets. Its first commits will be refused.
+func (o *operator) startAsNewGroup(t *testing.T, f framework) *application {
+	t.Helper()
+	a := newApplication(t, f, o.broker, o.kcoord.Address)
+	a.startAsNewGroup()
+	return a
+}
+
 // startWithOffsets returns a running application that has copied some records. Its next commits will be refused.
 func (o *operator) startWithOffsets(t *testing.T, f framework) *application {
 	t.Helper()
 	a := newApplication(t, f, o.broker, o.kcoord.Address)
 	o.setEntry(a, a.group+"=allow")
 	a.startAsNewGroup()
-	a.expectExactCopy()
+	a.expectCopy()
 	o.setEntry(a, "")
 	return a
 }
 
 // describe returns the description of a group on one line.
-func (o *operator) describe(a *application) (string, error) {
-	out, err := o.kcoord.Admin("groups", "describe", a.group)
+func (o *operator) describe(group string) (string, error) {
+	out, err := o.kcoord.Admin("groups", "describe", group)
 	return strings.Join(strings.Fields(out), " "), err
 }
 
-// awaitFinding waits for a finding whose next command is the cure.
-func (o *operator) awaitFinding(a *application, kind string) {
-	a.t.Helper()
-	finding := regexp.MustCompile("finding " + kind + ` since \S+ next kcoord groups cure ` + regexp.QuoteMeta(a.group))
-	rig.Retry(a.t, "the finding "+kind, func() error {
-		if out, _ := o.describe(a); !finding.MatchString(out) { // for a group without offsets, the command prints the finding and fails
+// awaitFinding waits for the finding commits-refused, whose next command must be the cure.
+func (o *operator) awaitFinding(t *testing.T, group string) {
+	t.Helper()
+	finding := regexp.MustCompile(`finding commits-refused since \S+ next kcoord groups cure ` + regexp.QuoteMeta(group))
+	rig.Retry(t, "the finding commits-refused", func() error {
+		if out, _ := o.describe(group); !finding.MatchString(out) { // for a group without offsets, the command prints the finding and fails
 			return fmt.Errorf("the description is: %s", out)
 		}
 		return nil
 	})
 }
 
-// cure runs the cure of a stopped application, and adds the exemption if kcoord prints one.
-func (o *operator) cure(a *application, flags ...string) {
-	a.t.Helper()
-	var out string
-	rig.Retry(a.t, "the cure", func() (err error) { // the members may still be leaving
-		out, err = o.kcoord.Admin(append([]string{"groups", "cure", a.group, "--yes"}, flags...)...)
-		if _, topics, asks := strings.Cut(out, "run: kcoord groups cure "+a.group); asks {
-			flags = append(flags, strings.Fields(topics)...)
-		}
-		return err
-	})
-	advice := regexp.MustCompile(`add "(.*?)" to ` + exemptions + ` in each kcoord, and run kcoord config reload`)
-	if match := advice.FindStringSubmatch(strings.Join(strings.Fields(out), " ")); match != nil {
-		o.setEntry(a, match[1])
-	}
-}
-
-// followManual takes the four steps of "Lift a refusal".
-func (o *operator) followManual(a *application) {
-	a.t.Helper()
-	o.awaitFinding(a, "commits-refused")
-	a.stop()
-	o.cure(a)
-	a.start()
-}
-
-// expectRecovery checks the copy, and that no finding about refusals remains.
-func (o *operator) expectRecovery(a *application) {
-	a.t.Helper()
-	a.expectExactCopy()
-	rig.Retry(a.t, "the end of the findings", func() error {
-		out, err := o.describe(a)
-		if strings.Contains(out, "commits-refused") || strings.Contains(out, "went-past-refused") {
+func (o *operator) awaitEndOfFinding(t *testing.T, group string) {
+	t.Helper()
+	rig.Retry(t, "the end of the finding", func() error {
+		out, err := o.describe(group)
+		if strings.Contains(out, "commits-refused") {
 			return fmt.Errorf("the description is: %s", out)
 		}
 		return err
 	})
+}
+
+// runCure runs the cure until it succeeds, or asks for a choice. It returns the output on one line.
+func (o *operator) runCure(t *testing.T, group string, flags ...string) (out string, asks bool) {
+	t.Helper()
+	rig.Retry(t, "the cure", func() (err error) { // the members may still be leaving
+		out, err = o.kcoord.Admin(append([]string{"groups", "cure", group, "--yes"}, flags...)...)
+		exit, _ := errors.AsType[*exec.ExitError](err)
+		if asks = exit != nil && exit.ExitCode() == 3 && strings.Contains(out, "choose between --go-back and --keep"); asks {
+			return nil
+		}
+		return err
+	})
+	return strings.Join(strings.Fields(out), " "), asks
+}
+
+// cure cures the group of a stopped application, and follows the advice that kcoord prints. It goes back if kcoord asks.
+func (o *operator) cure(a *application) (hasAsked bool) {
+	a.t.Helper()
+	out, hasAsked := o.runCure(a.t, a.group)
+	if hasAsked {
+		a.mayRepeat = len(a.output())
+		out, _ = o.runCure(a.t, a.group, "--go-back")
+	}
+	if strings.Contains(out, "Set enable.auto.commit=false") && a.autoCommits() {
+		a.commits = manually
+	}
+	advice := regexp.MustCompile(`add "(.*?)" to ` + exemptions + ` in each kcoord, and run kcoord config reload`)
+	if match := advice.FindStringSubmatch(out); match != nil {
+		o.setEntry(a, match[1])
+	}
+	return hasAsked
+}
+
+// followManual takes the four steps of "Lift a refusal", and checks the copy. The cure may ask only after an auto-commit.
+func (o *operator) followManual(a *application) {
+	a.t.Helper()
+	o.awaitFinding(a.t, a.group)
+	a.stop()
+	if autoCommits := a.autoCommits(); o.cure(a) && !autoCommits {
+		a.t.Error("the cure has asked for a choice, although only transactions have committed")
+	}
+	a.start()
+	o.expectRecovery(a)
+}
+
+func (o *operator) expectRecovery(a *application) {
+	a.t.Helper()
+	a.expectCopy()
+	o.awaitEndOfFinding(a.t, a.group)
 }

@@ -15,8 +15,8 @@
 //
 // # Settings
 //
-// Only Java and librdkafka take settings. Those with the prefix "consumer.", "producer." or "common." go to the library,
-// without the prefix. The others change the exactly-once loop:
+// franz-go's exactly-once loop takes only producer.transactional.id. Java and librdkafka take all settings. Those with the prefix
+// "consumer.", "producer." or "common." go to the library, without the prefix. The others change the exactly-once loop:
 //
 //	app.new.clients   If it is "true", the loop creates new clients instead of exiting. It also gives up calls that keep timing out.
 //	                  Java's loop also creates them after a failed commit or an InvalidProducerEpochException
@@ -136,13 +136,18 @@ var inGo = map[string]func(context.Context, App) error{"franz-go": runFranz, "sa
 // Main is like rig.Main, but makes the test binary an application if the first argument names a library for Go.
 func Main(m *testing.M) {
 	a := os.Args
-	if len(a) != 8 || inGo[a[1]] == nil {
+	if len(a) < 8 || inGo[a[1]] == nil {
 		rig.Main(m)
 		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	err := inGo[a[1]](ctx, App{Kind: a[2], Bootstrap: strings.Split(a[3], ","), Name: a[4], User: a[5], Input: a[6], Output: a[7]})
+	app := App{Kind: a[2], Bootstrap: strings.Split(a[3], ","), Name: a[4], User: a[5], Input: a[6], Output: a[7], Settings: rig.Settings{}}
+	for _, setting := range a[8:] {
+		name, value, _ := strings.Cut(setting, "=")
+		app.Settings[name] = value
+	}
+	err := inGo[a[1]](ctx, app)
 	if ctx.Err() == nil {
 		fmt.Println("fatal:", err)
 		os.Exit(1)

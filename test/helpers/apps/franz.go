@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +26,8 @@ func runFranz(ctx context.Context, a App) error {
 		options = append(options, kgo.SASL(plain.Auth{User: a.User, Pass: a.User}.AsMechanism()))
 	}
 	if a.Kind == Copy {
-		options = append(options, kgo.TransactionalID(a.Name), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		id := cmp.Or(a.Settings["producer.transactional.id"], a.Name)
+		options = append(options, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for {
 			if err := franzCopy(ctx, a.Output, options); !errors.Is(err, errNeedsNewClient) {
 				return err
