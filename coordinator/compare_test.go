@@ -132,8 +132,7 @@ func TestRestoredSnapshot(t *testing.T) {
 	})
 }
 
-// Records of a transaction reached a partition after the transaction's marker. kcoord fences only the producer of these
-// records.
+// A partition has an open record that the log does not explain. kcoord fences only its producer, and writes no marker.
 func TestOpenOnlyAtTheBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &remembering{fakeCluster: fakeCluster{given: map[txn.ProducerID]bool{}}}
@@ -150,8 +149,8 @@ func TestOpenOnlyAtTheBroker(t *testing.T) {
 		if next := begun(t, n, "y"); next.ProducerID != y.ProducerID || next.ProducerEpoch != y.ProducerEpoch+1 {
 			t.Errorf("y is %d/%d after %d/%d", next.ProducerID, next.ProducerEpoch, y.ProducerID, y.ProducerEpoch)
 		}
-		if got := c.sent(); !slices.Equal(got, []string{fmt.Sprintf("a-0 %d/32767 commit=false", x.ProducerID)}) {
-			t.Errorf("markers %q", got)
+		if sent, doubts := c.sent(), n.Doubts().InDoubt(); len(sent) > 0 || len(doubts) != 1 || !doubts[0].Topics.Has("a", 0) {
+			t.Errorf("markers %q, in doubt %+v", sent, doubts)
 		}
 		n.Close()
 		after.Close()

@@ -201,6 +201,36 @@ func TestRestoredOngoing(t *testing.T) {
 	}
 }
 
+// kcoord dies before the markers of a commit, and starts from an older copy of its folder. No note and no epoch shows the restore.
+func TestUndeclaredSnapshot(t *testing.T) {
+	snapshots := map[string]func(*modelClient){
+		"before the transaction": func(p *modelClient) { p.w.save() },
+		"during the transaction": func(p *modelClient) { p.add(0); p.w.save() },
+	}
+	for _, version := range []int16{1, 2} {
+		for name, save := range snapshots {
+			inWorld(t, fmt.Sprint(name, " ", version), func(w *world) {
+				p, bystander := w.client("p", version), w.client("bystander", version)
+				p.commit(0)
+				save(p)
+				x := p.write(0, 1)
+				w.takeOffline(0)
+				w.takeOffline(1)
+				p.end(true)
+				w.node.Close()
+				w.heal()
+				w.restore(false)
+				w.wait(time.Minute) // longer than the transaction's timeout
+				p.init()
+				w.expect("the commit", x, "open open")
+				w.decideAll(true)
+				w.expect("the commit after the operator's decision", x, "commit commit")
+				w.expect("the bystander", bystander.commit(2), "commit")
+			})
+		}
+	}
+}
+
 func TestTimestampsDecideNothing(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	restore := func(w *world) { w.save(); w.restore(true) }
@@ -254,32 +284,33 @@ func TestCompleteLogIsNoRestore(t *testing.T) {
 				w.fatalf("the ended epoch: code %d", idle.code)
 			}
 		})
-		inWorld(t, name+" after a late record", func(w *world) {
+		inWorld(t, name+" after a late record that kcoord looks for", func(w *world) {
 			w.setVersion("3.9")
-			p := w.client("p", 1)
-			p.commit(1)
-			late := &modelTxn{} // in the producer's epoch, and in no transaction
-			w.locked(func() { late.records = append(late.records, w.produce(0, *p.producer, time.Now())) })
-			w.delayMarkers(1)
-			x := p.commit(1)
+			p, bystander := w.client("p", 1), w.client("bystander", 1)
+			late, x := p.writeLate(0), bystander.write(1)
+			w.settle()
+			w.deliverLate()
 			reopen(w)
-			w.expect("the commit", x, "commit")
+			bystander.end(true)
+			w.expect("the bystander", x, "commit")
 			w.expect("the late record", late, "abort")
+			if p.add(0) || p.code != kerr.UnknownProducerID.Code {
+				w.fatalf("its producer gets code %d", p.code)
+			}
 		})
 	}
-	inWorld(t, "election after a late record that kcoord looks for", func(w *world) {
-		w.setVersion("3.9")
-		p, bystander := w.client("p", 1), w.client("bystander", 1)
-		late, x := p.writeLate(0), bystander.write(1)
-		w.settle()
-		w.deliverLate()
+	inWorld(t, "election after a record that the log does not explain", func(w *world) {
+		p := w.client("p", 1)
+		p.commit(1)
+		stray := &modelTxn{} // in the producer's epoch, and in no transaction
+		w.locked(func() { stray.records = append(stray.records, w.produce(0, *p.producer, time.Now())) })
+		w.delayMarkers(1)
+		x := p.commit(1)
 		w.elect()
-		bystander.end(true)
-		w.expect("the bystander", x, "commit")
-		w.expect("the late record", late, "abort")
-		if p.add(0) || p.code != kerr.UnknownProducerID.Code {
-			w.fatalf("its producer gets code %d", p.code)
-		}
+		w.expect("the commit", x, "commit")
+		w.expect("the stray record", stray, "open")
+		w.decideAll(false)
+		w.expect("the stray record after the operator's abort", stray, "abort")
 	})
 	inWorld(t, "election after a foreign marker", func(w *world) {
 		p, bystander := w.client("p", 1), w.client("bystander", 1)

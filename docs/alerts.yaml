@@ -46,7 +46,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "A restore has left transactions in doubt on {{ $labels.instance }}."
+          summary: "kcoord has transactions in doubt on {{ $labels.instance }}."
           description: read_committed consumers of their partitions wait until you end them. `kcoord txns in-doubt` lists them and the commands. See https://github.com/kcoord/kcoord/blob/main/docs/operate/backup.md#end-the-transactions-in-doubt
 
       - alert: KcoordGroupBypassed

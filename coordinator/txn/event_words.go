@@ -54,7 +54,7 @@ func (ev Event) String() string {
 		if partitions > 0 {
 			return fmt.Sprintf("producer id %d was fenced, and its transaction is in doubt: run `kcoord txns in-doubt`", ev.Before.ID)
 		}
-		return fmt.Sprintf("producer id %d was fenced, because the log lacks some of its transactions: it was restored from a backup, or records were written late", ev.Before.ID)
+		return fmt.Sprintf("producer id %d was fenced, because kcoord's data was restored, or does not match the brokers' partitions", ev.Before.ID)
 	}
 	return fmt.Sprintf("%d partitions were deleted before they got the markers of %v", partitions, ev.Before)
 }

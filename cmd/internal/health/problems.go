@@ -90,7 +90,7 @@ func doubtProblems(list *adminpb.ListInDoubtResponse) []*adminpb.Problem {
 		return nil
 	}
 	return []*adminpb.Problem{severe(newProblem("in-doubt", "kcoord txns in-doubt",
-		"A restore has left %s in doubt. Consumers with read_committed wait until you run kcoord txns commit or kcoord txns abort --in-doubt", count(n, "transaction")))}
+		"kcoord has %s in doubt. Consumers with read_committed wait until you run kcoord txns commit or kcoord txns abort --in-doubt", count(n, "transaction")))}
 }
 
 // refusalProblems reports refused commits and refused old clients. It omits the refused commits if each affected group already

@@ -45,7 +45,7 @@ func (t *target) planAbort(ctx context.Context, a *cli.AdminFlags) (plan *adminp
 
 type abortCommand struct {
 	target
-	InDoubt bool `help:"Abort all transactions that a restore has left in doubt. Commit the others first: see kcoord txns in-doubt."`
+	InDoubt bool `help:"Abort all transactions in doubt. Commit the others first: see kcoord txns in-doubt."`
 	cli.ChangeFlags
 }
 

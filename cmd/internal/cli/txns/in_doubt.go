@@ -12,7 +12,7 @@ import (
 )
 
 const doubtSteps = `
-Consumers with read_committed wait for these transactions. A restore has lost
+Consumers with read_committed wait for these transactions. kcoord's data lacks
 their decisions, so look in the log of each application.
 1. Commit each one whose commit has succeeded, or is in a checkpoint of Flink:
      kcoord txns commit --producer-id PRODUCER-ID

@@ -25,9 +25,9 @@ type Command struct {
 	Take        moves.TakeTxns     `cmd:"" help:"Move transactional ids from the broker to kcoord. Each id moves when its producer restarts, or earlier if that is safe."`
 	GiveBack    moves.GiveBackTxns `cmd:"" help:"Move transactional ids from kcoord to the broker. Each id moves when its producer restarts, or earlier if that is safe."`
 	Retire      retireCommand      `cmd:"" help:"Declare that transactional ids will not be used again, and fence their producers. Retired ids no longer block a rollback or a move."`
-	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction, or all that a restore has left in doubt."`
+	Abort       abortCommand       `cmd:"" help:"Abort an open or hanging transaction, or all that are in doubt."`
 	Commit      commitCommand      `cmd:"" help:"Commit an open or hanging transaction whose producer has promised the commit, as Flink does in a checkpoint."`
-	InDoubt     inDoubtCommand     `cmd:"" help:"List the open transactions whose decision a restore has lost."`
+	InDoubt     inDoubtCommand     `cmd:"" help:"List the open transactions whose decision kcoord's data lacks, as after a restore."`
 	FindHanging findHangingCommand `cmd:"" help:"Find hanging transactions: they are open in a partition, but no coordinator will end them."`
 	Quarantined quarantinedCommand `cmd:"" help:"List transactional ids with a record that cannot be read."`
 	Explain     explainCommand     `cmd:"" help:"Show which client fenced a producer, when and why."`

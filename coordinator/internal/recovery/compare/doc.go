@@ -29,8 +29,11 @@
 // The decision is stored before the first marker is sent. Pending offsets in kcoord's groups are discarded at once,
 // because they may belong to an earlier, aborted transaction. Consumers then repeat records, but skip none.
 //
-// Only epochs count. Timestamps come from other clocks, so they decide nothing. If a restored snapshot has no note and no
-// epoch proves the restore, it looks like a crash, and its log counts as complete.
+// An open record is also in doubt if the log neither lists its partition nor expects a late record there. At a start, such a record
+// may belong to a later transaction, so its producer is judged as after a restore.
+//
+// Timestamps come from other clocks, so they decide nothing. If a restored snapshot has no note, and agrees with the partitions, it
+// looks like a crash, and its log counts as complete.
 //
 // # Missing partitions
 //

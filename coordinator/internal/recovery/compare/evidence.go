@@ -64,6 +64,9 @@ func (e *evidence) endedEpoch() bool {
 // suggestsRestore reports whether the log may lack transactions of this producer. A true result says nothing about other
 // producers, unless provesRestore is also true.
 func (e *evidence) suggestsRestore() bool {
+	if len(e.unexplained()) > 0 {
+		return true
+	}
 	if e.latestEpoch() > e.logged.Latest {
 		return !e.endedEpoch()
 	}
@@ -78,8 +81,7 @@ func (e *evidence) wasExamined() bool {
 	return e.logged.Producer.Epoch.Fences() && e.status() != state.Empty
 }
 
-// unlogged returns the partitions in which the producer has an open transaction, although kcoord's log does not list them. If the
-// log is complete, the open records must have arrived after the marker of their transaction.
+// unlogged returns the partitions in which the producer has an open transaction, although kcoord's log does not list them.
 func (e *evidence) unlogged() txn.Topics {
 	var topics []txn.Topic
 	for _, p := range e.seen {
@@ -89,6 +91,10 @@ func (e *evidence) unlogged() txn.Topics {
 	}
 	return state.TopicsOf(topics...)
 }
+
+// unexplained returns the unlogged partitions in which the log expects no late record. Their records may belong to a commit that the
+// log has lost.
+func (e *evidence) unexplained() txn.Topics { return e.unlogged().Without(e.logged.Watched) }
 
 func topicOf(p marker.PartitionState) txn.Topic {
 	return txn.Topic{Name: p.Topic, Partitions: []int32{p.Partition}}

@@ -22,7 +22,7 @@ const (
 )
 
 // markerRetention is how long kcoord keeps the marker for a partition that the brokers no longer list. If the partition returns
-// after that time, an acknowledged commit can be aborted in it. So this time is not configurable, and is much longer than any
+// after that time, its transaction needs an operator. So this time is not configurable, and is much longer than any
 // outage.
 const markerRetention = 30 * 24 * time.Hour
 

@@ -161,21 +161,27 @@ func (c *Comparison) proveRestore(logged []txn.LoggedProducer, cases []*evidence
 // some of its partitions have not answered.
 func (c *Comparison) resolve(e *evidence, survey marker.Survey) (waits bool, err error) {
 	x := e.logged
-	switch unlogged := e.unlogged(); {
+	switch {
 	case x.Frozen && len(e.unseen.Within(survey.Unavailable)) > 0:
 		return true, nil
 	case !x.Frozen && e.wasExamined():
-		left := InDoubt{TransactionalID: x.TransactionalID, Producer: x.Producer, Topics: unlogged.Without(x.Watched), MayBeCommit: mayHaveMarker(e.seen)}
-		err = c.ConfirmDoubts([]InDoubt{left}, false)
-		c.warnOfDoubt(x.TransactionalID, left.Topics)
+		err = c.leaveInDoubt(e, e.unexplained())
 	case x.Frozen, x.Producer.Epoch.Fences(), e.provesRestore(), !c.o.Failover && e.suggestsRestore():
 		err = c.retireRestored(e)
-	case len(unlogged.Without(x.Watched)) > 0:
-		err = c.retire(txn.Retire{TransactionalID: x.TransactionalID, ProducerID: x.Producer.ID, Topics: unlogged})
+	case len(e.unexplained()) > 0: // the log is complete after an election, so the logged transaction still gets its markers
+		if err = c.leaveInDoubt(e, e.unlogged()); err == nil {
+			err = c.retire(txn.Retire{TransactionalID: x.TransactionalID, ProducerID: x.Producer.ID, InDoubt: e.unlogged()})
+		}
 	case e.endedEpoch():
 		_, err = c.o.Shards.Ask(txn.EndEpoch{TransactionalID: x.TransactionalID, Producer: x.Producer})
 	}
 	return false, err
+}
+
+// leaveInDoubt stores that an operator must end the producer's open transaction in some partitions.
+func (c *Comparison) leaveInDoubt(e *evidence, topics txn.Topics) error {
+	c.warnOfDoubt(e.logged.TransactionalID, topics)
+	return c.ConfirmDoubts([]InDoubt{{TransactionalID: e.logged.TransactionalID, Producer: e.logged.Producer, Topics: topics, MayBeCommit: mayHaveMarker(e.seen)}}, false)
 }
 
 // retireRestored retires the producer id of a transaction from a restored log. It first stores the partitions that cannot get a
@@ -200,6 +206,7 @@ func (c *Comparison) retireRestored(e *evidence) error {
 		return err
 	}
 	defer wait.Signal(c.unwrittenChanged)
+	c.warnOfDoubt(r.TransactionalID, r.InDoubt)
 	return c.retire(r)
 }
 
@@ -207,11 +214,9 @@ func (c *Comparison) retire(r txn.Retire) error {
 	if _, err := c.o.Shards.Ask(r); err != nil {
 		return err
 	}
-	if len(r.Topics) > 0 || !c.noted.Load() {
-		c.o.Log.Warn().Str("transactionalId", r.TransactionalID).Strs("aborted", partitionNames(r.Topics)).
-			Msg("fenced a producer, because the log does not match its state at the brokers")
+	if !c.noted.Load() {
+		c.o.Log.Warn().Str("transactionalId", r.TransactionalID).Msg("fenced a producer, because the log does not match its state at the brokers")
 	}
-	c.warnOfDoubt(r.TransactionalID, r.InDoubt)
 	return nil
 }
 
