@@ -120,6 +120,7 @@ type Blocker struct {
 	TransactionalID string // empty: unknown
 	ProducerID      int64  // -1: unknown
 	IsAtBroker      bool
+	IsInDoubt       bool
 	Started         time.Time // zero: unknown
 	Obstacle        string    // why a decided transaction still lacks a marker, or empty; see txn.Explanation
 }

@@ -73,6 +73,8 @@ func (b *Blocker) explain(start string) (text, command string) {
 	case b.IsAtBroker:
 		text = fmt.Sprintf("the open transaction %q, which the broker owns. The broker aborts it when its producer starts again, or when it times out.", b.TransactionalID)
 		return start + text, shell.Command("kcoord txns list --producer-id %s", b.ProducerID) // commands such as `txns describe` refuse a transactional id that the broker coordinates
+	case b.IsInDoubt:
+		return start + fmt.Sprintf("the transaction of producer %d, which is in doubt. Only you can end it.", b.ProducerID), "kcoord txns in-doubt"
 	case b.Obstacle != "":
 		text = fmt.Sprintf("the transaction %q. It has ended, but %s.", b.TransactionalID, b.Obstacle)
 		return start + text, shell.Command("kcoord txns describe %s", b.TransactionalID)
