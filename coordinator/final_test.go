@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/test/helpers/slow"
 )
 
@@ -221,6 +222,10 @@ func TestUndeclaredSnapshot(t *testing.T) {
 				w.heal()
 				w.restore(false)
 				w.wait(time.Minute) // longer than the transaction's timeout
+				shown, _ := txnAsk[*kmsg.DescribeTransactionsResponseTransactionState](w.node, txn.Describe{TransactionalID: "p"})
+				if shown.State != "Ongoing" || len(shown.Topics) != 1 || len(shown.Topics[0].Partitions) != 2 {
+					w.fatalf("Kafka's tools get %+v", shown)
+				}
 				p.init()
 				w.expect("the commit", x, "open open")
 				w.decideAll(true)

@@ -161,7 +161,7 @@ func addDetails(m *adminpb.DescribedGroup, d *lags.Details) {
 	for _, b := range d.Blocking {
 		m.Blocking = append(m.Blocking, &adminpb.BlockingTransaction{
 			TransactionalId: validText(b.TransactionalID), ProducerId: b.ProducerID, ClientId: b.Client.ID, ClientHost: b.Client.Host,
-			StartedMs: millis(b.Started), AtBroker: b.IsAtBroker, Partitions: topicMessages(entity.ByTopic(b.Partitions)),
+			StartedMs: millis(b.Started), AtBroker: b.IsAtBroker, InDoubt: b.IsInDoubt, Partitions: topicMessages(entity.ByTopic(b.Partitions)),
 		})
 	}
 }

@@ -64,7 +64,9 @@ func (t *transactions) planEnd(ctx context.Context, req *adminpb.PlanCommitReque
 	case len(doubts) > 0 && req.ProducerEpoch != nil && req.GetProducerEpoch() != int32(doubts[0].Producer.Epoch):
 		return nil, status.Errorf(codes.FailedPrecondition, "the transaction of producer id %d is in doubt, so its epoch is uncertain: leave out --producer-epoch", doubts[0].Producer.ID)
 	case len(doubts) > 0:
-		return t.doubtPlans(ctx, doubts, commit)[0], nil
+		plan := doubtPlans(doubts, commit)[0]
+		t.addRecords(ctx, plan)
+		return plan, nil
 	case req.ProducerId != nil && req.ProducerEpoch == nil:
 		return nil, status.Error(codes.InvalidArgument, "name both the id and the epoch of the producer")
 	}
@@ -264,13 +266,13 @@ func (t *transactions) ApplyCommit(ctx context.Context, plan *adminpb.AbortPlan)
 
 // applyEnd carries out a plan of any kind, and writes the audit line.
 func (t *transactions) applyEnd(ctx context.Context, plan *adminpb.AbortPlan, commit bool) (err error) {
-	isHanging := plan.GetTransactionalId() == "" && plan.GetState() != stateInDoubt
+	isHanging := plan.GetTransactionalId() == "" && plan.GetState() != StateInDoubt
 	switch {
 	case !isEpoch(plan.GetProducerEpoch()) || plan.GetProducerId() < 0:
 		return status.Error(codes.InvalidArgument, "the plan has no valid producer id and epoch")
 	case isHanging:
 		err = t.endHanging(ctx, plan, commit)
-	case plan.GetState() == stateInDoubt:
+	case plan.GetState() == StateInDoubt:
 		err = t.endDoubt(ctx, plan, commit)
 	default:
 		err = t.endByID(ctx, plan, commit)
@@ -289,7 +291,7 @@ func (t *transactions) applyEnd(ctx context.Context, plan *adminpb.AbortPlan, co
 	if isHanging && commit {
 		what = " a hanging transaction"
 	}
-	if plan.GetState() == stateInDoubt {
+	if plan.GetState() == StateInDoubt {
 		what += " in doubt"
 	}
 	line.Str("transactionalId", plan.GetTransactionalId()).

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -15,9 +16,9 @@ import (
 	"github.com/kcoord/kcoord/coordinator/txn"
 )
 
-// stateInDoubt is the State of an AbortPlan for a transaction in doubt. Such a transaction is open, but a restore from a backup
-// may have lost the decision to commit or abort it.
-const stateInDoubt = "InDoubt"
+// StateInDoubt is the state of a transaction in doubt. Such a transaction is open, but kcoord's log may lack the decision to commit
+// or abort it, as after a restore from a backup.
+const StateInDoubt = "InDoubt"
 
 const (
 	doubtAbortAdvice = "Do not abort if the commit has succeeded, or is in a checkpoint of Flink. " +
@@ -34,7 +35,9 @@ func (t *transactions) ListInDoubt(ctx context.Context, _ *adminpb.ListInDoubtRe
 		return nil, inspect.Status(coordinator.ErrNotCoordinator)
 	}
 	incomplete := t.searchDoubts(ctx, node.Doubts())
-	return &adminpb.ListInDoubtResponse{Transactions: t.doubtPlans(ctx, node.Doubts().InDoubt(), false), Incomplete: errorText(incomplete)}, nil
+	plans := doubtPlans(node.Doubts().InDoubt(), false)
+	t.addRecords(ctx, plans...)
+	return &adminpb.ListInDoubtResponse{Transactions: plans, Incomplete: errorText(incomplete)}, nil
 }
 
 // searchDoubts searches for more transactions in doubt: open transactions whose decision a restore may have lost. It uses at most
@@ -101,10 +104,10 @@ func (t *transactions) selectDoubts(ctx context.Context, id string, producer *in
 		"transactional id %q may have a new producer: add --producer-id %d for its transaction in doubt", id, doubts[0].Producer.ID)
 }
 
-func (t *transactions) doubtPlans(ctx context.Context, doubts []coordinator.InDoubt, commit bool) (plans []*adminpb.AbortPlan) {
+func doubtPlans(doubts []coordinator.InDoubt, commit bool) (plans []*adminpb.AbortPlan) {
 	for _, x := range doubts {
 		p := &adminpb.AbortPlan{
-			TransactionalId: validText(x.TransactionalID), ProducerId: int64(x.Producer.ID), ProducerEpoch: int32(x.Producer.Epoch), State: stateInDoubt,
+			TransactionalId: validText(x.TransactionalID), ProducerId: int64(x.Producer.ID), ProducerEpoch: int32(x.Producer.Epoch), State: StateInDoubt,
 			MayBeCommit: x.MayBeCommit, Note: "its records are discarded", Advice: doubtAbortAdvice,
 		}
 		if commit {
@@ -115,7 +118,6 @@ func (t *transactions) doubtPlans(ctx context.Context, doubts []coordinator.InDo
 		}
 		plans = append(plans, p)
 	}
-	t.addRecords(ctx, plans...)
 	return plans
 }
 
@@ -144,12 +146,47 @@ func (t *transactions) endDoubt(ctx context.Context, plan *adminpb.AbortPlan, co
 	return nil
 }
 
-// waitsForOperator returns a text that asks for the operator's decision if a transactional id has a transaction in doubt, and ""
-// otherwise. A transaction is in doubt if a restore may have lost its decision. The id's current state may no longer show that
-// transaction, so waitsForOperator uses storedDoubts.
-func (t *transactions) waitsForOperator(id string) string {
-	if len(t.storedDoubts(id, nil)) == 0 {
-		return ""
+// listWithDoubts lists kcoord's transactional ids, and the transactions in doubt that match the same filter. The shards know only
+// Kafka's states, so they list a transaction in doubt as Ongoing.
+func (t *transactions) listWithDoubts(ctx context.Context, filter txn.List) ([]inspect.ListedTxn, []*adminpb.AbortPlan, error) {
+	wanted := filter.States
+	isWanted := func(state string) bool { return len(wanted) == 0 || slices.Contains(wanted, state) }
+	filter.States = slices.Clone(wanted)
+	for i, state := range wanted {
+		if state == StateInDoubt {
+			filter.States[i] = "Ongoing"
+		}
 	}
-	return "your decision about a transaction in doubt (kcoord txns in-doubt)"
+	listed, err := inspect.ListTxns(ctx, t.coordinator, filter)
+	isInDoubt := map[int64]bool{}
+	var matching []coordinator.InDoubt
+	for _, x := range t.storedDoubts("", nil) {
+		id := int64(x.Producer.ID)
+		isInDoubt[id] = true
+		if isWanted(StateInDoubt) && (len(filter.ProducerIDs) == 0 || slices.Contains(filter.ProducerIDs, id)) &&
+			(filter.Pattern == nil || filter.Pattern.MatchString(x.TransactionalID)) {
+			matching = append(matching, x)
+		}
+	}
+	for i := range listed {
+		if isInDoubt[listed[i].ProducerID] {
+			listed[i].TransactionState = StateInDoubt
+		}
+	}
+	listed = slices.DeleteFunc(listed, func(l inspect.ListedTxn) bool { return !isWanted(l.TransactionState) })
+	return listed, doubtPlans(matching, false), err
+}
+
+// describeDoubts adds the transactions in doubt to the description of their id, because the id's record does not show them.
+func (t *transactions) describeDoubts(d *adminpb.DescribedTransaction) {
+	if d.TransactionalId == "" { // the transactions of unknown ids belong to no description
+		return
+	}
+	d.InDoubt = doubtPlans(t.storedDoubts(d.TransactionalId, nil), false)
+	for _, p := range d.InDoubt {
+		d.Pending = cmp.Or(d.Pending, "your decision about a transaction in doubt")
+		if d.Exists && p.ProducerId == d.ProducerId {
+			d.State, d.Partitions, d.StartedMs = StateInDoubt, p.Partitions, nil // the record has the time of the fence, not of the start
+		}
+	}
 }

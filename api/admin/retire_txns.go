@@ -47,8 +47,10 @@ func (t *transactions) retire(ctx context.Context, req *adminpb.RetirementReques
 	resp := &adminpb.RetirementResponse{}
 	var ids []string
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(req.GetTransactionalIds()))) {
-		if awaited := t.waitsForOperator(id); awaited != "" {
-			resp.Retirements = append(resp.Retirements, &adminpb.Retirement{TransactionalId: id, Status: string(coordinator.MoveRefused), Detail: "it waits for " + awaited})
+		if len(t.storedDoubts(id, nil)) > 0 {
+			resp.Retirements = append(resp.Retirements, &adminpb.Retirement{
+				TransactionalId: id, Status: string(coordinator.MoveRefused), Detail: "it waits for your decision about a transaction in doubt (kcoord txns in-doubt)",
+			})
 		} else {
 			ids = append(ids, id)
 		}

@@ -64,11 +64,11 @@ func (t *transactions) ListTransactions(ctx context.Context, req *adminpb.ListTr
 	if l.Pattern, err = compilePattern(req.GetPattern()); err != nil {
 		return nil, err
 	}
-	listed, err := inspect.ListTxns(ctx, t.coordinator, l)
+	listed, doubts, err := t.listWithDoubts(ctx, l)
 	if err != nil {
 		return nil, err
 	}
-	resp := &adminpb.ListTransactionsResponse{Transactions: t.listedTxns(listed, false)}
+	resp := &adminpb.ListTransactionsResponse{Transactions: t.listedTxns(listed, false), InDoubt: doubts}
 	var brokerErr error
 	if req.GetBroker() {
 		var atBroker []inspect.ListedTxn
@@ -145,6 +145,9 @@ func waitingMove(n txn.MoveNotes, owner string) (target, problem string) {
 func transactionStates(names []string) []string {
 	names = slices.Clone(names)
 	for i, name := range names {
+		if strings.EqualFold(strings.TrimSpace(name), StateInDoubt) {
+			names[i] = StateInDoubt
+		}
 		for s := state.Empty; s.Written(); s++ {
 			if strings.EqualFold(strings.TrimSpace(name), s.String()) {
 				names[i] = s.String()
@@ -184,6 +187,7 @@ func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.De
 		if err != nil && !inspect.IsAtBroker(err) {
 			return nil, err
 		}
+		t.describeDoubts(d)
 		resp.Transactions = append(resp.Transactions, d)
 	}
 	t.describeBypasses(ctx, resp.Transactions)
@@ -255,7 +259,7 @@ func (t *transactions) described(ctx context.Context, x txn.Explanation) (*admin
 	}
 	d.Groups = slices.Concat(groups...)
 	slices.Sort(d.Groups)
-	d.Pending = cmp.Or(waitsFor(x), t.waitsForOperator(x.TransactionalID))
+	d.Pending = waitsFor(x)
 	return d, nil
 }
 
@@ -311,7 +315,8 @@ func (t *transactions) ExplainTransaction(ctx context.Context, req *adminpb.Expl
 	if err != nil {
 		return nil, inspect.Status(err)
 	}
-	if !d.GetExists() && len(events) == 0 {
+	t.describeDoubts(d)
+	if !d.GetExists() && len(events)+len(d.GetInDoubt()) == 0 {
 		return nil, cmp.Or(describeErr, unknownIDError(id))
 	}
 	return &adminpb.ExplainTransactionResponse{Transaction: d, Events: events, HistoryOff: reader.IsOff()}, nil
@@ -357,7 +362,7 @@ func (t *transactions) ListOpenTransactions(ctx context.Context, req *adminpb.Li
 	if err != nil {
 		return nil, err
 	}
-	resp := &adminpb.ListOpenTransactionsResponse{}
+	resp := &adminpb.ListOpenTransactionsResponse{InDoubt: doubtPlans(t.storedDoubts("", nil), false)}
 	var open []txn.Explanation
 	for _, s := range shards {
 		open = append(open, s.(txn.OpenTxns).Oldest...)

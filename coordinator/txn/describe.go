@@ -12,14 +12,15 @@ func (m *Machine) describe(e *entry) Response {
 		return describeError(e.id, transactionalIDNotFound)
 	}
 	resp := describeError(e.id, none)
-	resp.State = t.Status.String()
+	status, inDoubt := m.shownStatus(e)
+	resp.State = status.String()
 	resp.ProducerID, resp.ProducerEpoch = int64(t.Producer.ID), int16(t.Producer.Epoch)
 	resp.TimeoutMillis = int32(t.Timeout.Milliseconds())
 	resp.StartTimestamp = -1
 	if !t.Started.IsZero() {
 		resp.StartTimestamp = t.Started.UnixMilli()
 	}
-	for _, topic := range t.Topics {
+	for _, topic := range t.Topics.With(inDoubt) {
 		d := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
 		d.Topic, d.Partitions = NameAtBroker(topic.Name), slices.Clone(topic.Partitions)
 		resp.Topics = append(resp.Topics, d)

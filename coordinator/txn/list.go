@@ -46,9 +46,10 @@ func (m *Machine) list(r List) Response {
 		producers[id] = true
 	}
 	for e := range m.dir.Unsorted() {
+		status, _ := m.shownStatus(e)
 		switch {
 		case !e.Stored,
-			len(r.States) > 0 && (e.quarantined || !states[e.status]),
+			len(r.States) > 0 && (e.quarantined || !states[status]),
 			len(r.ProducerIDs) > 0 && !producers[int64(e.producer.ID)],
 			r.OnlyVersion2 && e.protocol() != protocolV2,
 			r.OnlyUnknownVersion && e.protocol() != protocolUnknown,
@@ -57,7 +58,7 @@ func (m *Machine) list(r List) Response {
 			continue
 		}
 		l := kmsg.NewListTransactionsResponseTransactionState()
-		l.TransactionalID, l.ProducerID, l.TransactionState = e.id, int64(e.producer.ID), e.status.String()
+		l.TransactionalID, l.ProducerID, l.TransactionState = e.id, int64(e.producer.ID), status.String()
 		if e.quarantined {
 			l.TransactionState = stateUnknown
 		}

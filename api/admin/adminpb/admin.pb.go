@@ -1536,7 +1536,9 @@ type BlockingTransaction struct {
 	StartedMs  *int64             `protobuf:"varint,5,opt,name=started_ms,json=startedMs,proto3,oneof" json:"started_ms,omitempty"`
 	Partitions []*TopicPartitions `protobuf:"bytes,6,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// The broker owns the transactional id. Then the client is unknown.
-	AtBroker      bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	AtBroker bool `protobuf:"varint,7,opt,name=at_broker,json=atBroker,proto3" json:"at_broker,omitempty"`
+	// The transaction is in doubt: see ListInDoubt. Its transactional id may be unknown.
+	InDoubt       bool `protobuf:"varint,8,opt,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1616,6 +1618,13 @@ func (x *BlockingTransaction) GetPartitions() []*TopicPartitions {
 func (x *BlockingTransaction) GetAtBroker() bool {
 	if x != nil {
 		return x.AtBroker
+	}
+	return false
+}
+
+func (x *BlockingTransaction) GetInDoubt() bool {
+	if x != nil {
+		return x.InDoubt
 	}
 	return false
 }
@@ -3902,7 +3911,7 @@ const file_admin_proto_rawDesc = "" +
 	"\b_ignoredB\x13\n" +
 	"\x11_catch_up_secondsB\x15\n" +
 	"\x13_late_after_secondsB\x0e\n" +
-	"\f_coordinator\"\xb1\x02\n" +
+	"\f_coordinator\"\xcc\x02\n" +
 	"\x13BlockingTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x1f\n" +
 	"\vproducer_id\x18\x02 \x01(\x03R\n" +
@@ -3915,7 +3924,8 @@ const file_admin_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x06 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\n" +
 	"partitions\x12\x1b\n" +
-	"\tat_broker\x18\a \x01(\bR\batBrokerB\r\n" +
+	"\tat_broker\x18\a \x01(\bR\batBroker\x12\x19\n" +
+	"\bin_doubt\x18\b \x01(\bR\ainDoubtB\r\n" +
 	"\v_started_ms\"\xeb\x01\n" +
 	"\tRebalance\x12\x14\n" +
 	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x1b\n" +

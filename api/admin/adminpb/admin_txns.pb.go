@@ -265,6 +265,9 @@ type ListTransactionsResponse struct {
 	BrokerUnknown string `protobuf:"bytes,3,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
 	// Why the broker could not be asked for bypasses. Ids that it hides from kcoord's account cause no error here.
 	BypassUnknown string `protobuf:"bytes,4,opt,name=bypass_unknown,json=bypassUnknown,proto3" json:"bypass_unknown,omitempty"`
+	// The known transactions in doubt that match the filters. Unlike "transactions", it includes those of earlier producers
+	// and of unknown ids. ListInDoubt searches for more.
+	InDoubt       []*AbortPlan `protobuf:"bytes,5,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,10 +330,17 @@ func (x *ListTransactionsResponse) GetBypassUnknown() string {
 	return ""
 }
 
+func (x *ListTransactionsResponse) GetInDoubt() []*AbortPlan {
+	if x != nil {
+		return x.InDoubt
+	}
+	return nil
+}
+
 type ListedTransaction struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
-	// "Unknown" if the record is unreadable.
+	// "Unknown" if the record is unreadable. "InDoubt" if the current producer has a transaction in doubt.
 	State      string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	ProducerId int64  `protobuf:"varint,3,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	// "kcoord" or "broker". Empty from releases that own all ids.
@@ -741,7 +751,8 @@ type DescribedTransaction struct {
 	TransactionalId string                 `protobuf:"bytes,1,opt,name=transactional_id,json=transactionalId,proto3" json:"transactional_id,omitempty"`
 	Exists          bool                   `protobuf:"varint,2,opt,name=exists,proto3" json:"exists,omitempty"`
 	// The record is unreadable, and the fields that depend on it are empty.
-	Quarantined   bool   `protobuf:"varint,3,opt,name=quarantined,proto3" json:"quarantined,omitempty"`
+	Quarantined bool `protobuf:"varint,3,opt,name=quarantined,proto3" json:"quarantined,omitempty"`
+	// As in ListedTransaction.
 	State         string `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
 	ProducerId    int64  `protobuf:"varint,5,opt,name=producer_id,json=producerId,proto3" json:"producer_id,omitempty"`
 	ProducerEpoch int32  `protobuf:"varint,6,opt,name=producer_epoch,json=producerEpoch,proto3" json:"producer_epoch,omitempty"`
@@ -778,7 +789,9 @@ type DescribedTransaction struct {
 	Bypass        string `protobuf:"bytes,23,opt,name=bypass,proto3" json:"bypass,omitempty"`
 	BypassUnknown string `protobuf:"bytes,24,opt,name=bypass_unknown,json=bypassUnknown,proto3" json:"bypass_unknown,omitempty"`
 	// As in ListedTransaction. It is not set with "at_broker".
-	Retired       bool `protobuf:"varint,25,opt,name=retired,proto3" json:"retired,omitempty"`
+	Retired bool `protobuf:"varint,25,opt,name=retired,proto3" json:"retired,omitempty"`
+	// The id's transactions in doubt, also those of its earlier producers.
+	InDoubt       []*AbortPlan `protobuf:"bytes,26,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -986,6 +999,13 @@ func (x *DescribedTransaction) GetRetired() bool {
 		return x.Retired
 	}
 	return false
+}
+
+func (x *DescribedTransaction) GetInDoubt() []*AbortPlan {
+	if x != nil {
+		return x.InDoubt
+	}
+	return nil
 }
 
 type PlanAbortRequest struct {
@@ -2140,6 +2160,8 @@ type ListOpenTransactionsResponse struct {
 	BrokerTotal int32 `protobuf:"varint,4,opt,name=broker_total,json=brokerTotal,proto3" json:"broker_total,omitempty"`
 	// Why "broker_transactions" may be incomplete, for example because Kafka 2.8 cannot list them. Empty: it is complete.
 	BrokerUnknown string `protobuf:"bytes,5,opt,name=broker_unknown,json=brokerUnknown,proto3" json:"broker_unknown,omitempty"`
+	// The known transactions in doubt. They are open too, but "total" does not count them. ListInDoubt searches for more.
+	InDoubt       []*AbortPlan `protobuf:"bytes,6,rep,name=in_doubt,json=inDoubt,proto3" json:"in_doubt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2207,6 +2229,13 @@ func (x *ListOpenTransactionsResponse) GetBrokerUnknown() string {
 		return x.BrokerUnknown
 	}
 	return ""
+}
+
+func (x *ListOpenTransactionsResponse) GetInDoubt() []*AbortPlan {
+	if x != nil {
+		return x.InDoubt
+	}
+	return nil
 }
 
 type TransactionEvent struct {
@@ -2699,12 +2728,13 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x06broker\x18\x05 \x01(\bR\x06broker\x12\x1a\n" +
 	"\bbypasses\x18\x06 \x01(\bR\bbypasses\x12\x12\n" +
 	"\x04uses\x18\a \x01(\bR\x04usesB\x11\n" +
-	"\x0f_longer_than_ms\"\x85\x02\n" +
+	"\x0f_longer_than_ms\"\xbc\x02\n" +
 	"\x18ListTransactionsResponse\x12F\n" +
 	"\ftransactions\x18\x01 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\ftransactions\x12S\n" +
 	"\x13broker_transactions\x18\x02 \x03(\v2\".kcoord.admin.v1.ListedTransactionR\x12brokerTransactions\x12%\n" +
 	"\x0ebroker_unknown\x18\x03 \x01(\tR\rbrokerUnknown\x12%\n" +
-	"\x0ebypass_unknown\x18\x04 \x01(\tR\rbypassUnknown\"\xf9\x02\n" +
+	"\x0ebypass_unknown\x18\x04 \x01(\tR\rbypassUnknown\x125\n" +
+	"\bin_doubt\x18\x05 \x03(\v2\x1a.kcoord.admin.v1.AbortPlanR\ainDoubt\"\xf9\x02\n" +
 	"\x11ListedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x1f\n" +
@@ -2741,7 +2771,7 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\x1bDescribeTransactionsRequest\x12+\n" +
 	"\x11transactional_ids\x18\x01 \x03(\tR\x10transactionalIds\"i\n" +
 	"\x1cDescribeTransactionsResponse\x12I\n" +
-	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\xd8\a\n" +
+	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\"\x8f\b\n" +
 	"\x14DescribedTransaction\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\tR\x0ftransactionalId\x12\x16\n" +
 	"\x06exists\x18\x02 \x01(\bR\x06exists\x12 \n" +
@@ -2777,7 +2807,8 @@ const file_admin_txns_proto_rawDesc = "" +
 	"\fmove_problem\x18\x16 \x01(\tR\vmoveProblem\x12\x16\n" +
 	"\x06bypass\x18\x17 \x01(\tR\x06bypass\x12%\n" +
 	"\x0ebypass_unknown\x18\x18 \x01(\tR\rbypassUnknown\x12\x18\n" +
-	"\aretired\x18\x19 \x01(\bR\aretiredB\x12\n" +
+	"\aretired\x18\x19 \x01(\bR\aretired\x125\n" +
+	"\bin_doubt\x18\x1a \x03(\v2\x1a.kcoord.admin.v1.AbortPlanR\ainDoubtB\x12\n" +
 	"\x10_owner_client_idB\r\n" +
 	"\v_owner_hostB\v\n" +
 	"\t_heard_msB\r\n" +
@@ -2872,13 +2903,14 @@ const file_admin_txns_proto_rawDesc = "" +
 	"historyOff\"K\n" +
 	"\x1bListOpenTransactionsRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\x05R\x05limit\x12\x16\n" +
-	"\x06broker\x18\x02 \x01(\bR\x06broker\"\xa1\x02\n" +
+	"\x06broker\x18\x02 \x01(\bR\x06broker\"\xd8\x02\n" +
 	"\x1cListOpenTransactionsResponse\x12I\n" +
 	"\ftransactions\x18\x01 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\ftransactions\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x05R\x05total\x12V\n" +
 	"\x13broker_transactions\x18\x03 \x03(\v2%.kcoord.admin.v1.DescribedTransactionR\x12brokerTransactions\x12!\n" +
 	"\fbroker_total\x18\x04 \x01(\x05R\vbrokerTotal\x12%\n" +
-	"\x0ebroker_unknown\x18\x05 \x01(\tR\rbrokerUnknown\"\xa2\x06\n" +
+	"\x0ebroker_unknown\x18\x05 \x01(\tR\rbrokerUnknown\x125\n" +
+	"\bin_doubt\x18\x06 \x03(\v2\x1a.kcoord.admin.v1.AbortPlanR\ainDoubt\"\xa2\x06\n" +
 	"\x10TransactionEvent\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
 	"\x04rule\x18\x02 \x01(\tR\x04rule\x12\x1b\n" +
@@ -3020,61 +3052,64 @@ var file_admin_txns_proto_depIdxs = []int32{
 	37, // 1: kcoord.admin.v1.QuarantinedTransaction.record:type_name -> kcoord.admin.v1.UnreadableRecord
 	5,  // 2: kcoord.admin.v1.ListTransactionsResponse.transactions:type_name -> kcoord.admin.v1.ListedTransaction
 	5,  // 3: kcoord.admin.v1.ListTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.ListedTransaction
-	8,  // 4: kcoord.admin.v1.RetirementResponse.retirements:type_name -> kcoord.admin.v1.Retirement
-	11, // 5: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	38, // 6: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	38, // 7: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	15, // 8: kcoord.admin.v1.AbortPlan.records:type_name -> kcoord.admin.v1.OpenRecords
-	14, // 9: kcoord.admin.v1.ListInDoubtResponse.transactions:type_name -> kcoord.admin.v1.AbortPlan
-	14, // 10: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
-	38, // 11: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	24, // 12: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
-	11, // 13: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
-	32, // 14: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	26, // 15: kcoord.admin.v1.ExplainedTransactions.transactions:type_name -> kcoord.admin.v1.ExplainTransactionResponse
-	32, // 16: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
-	11, // 17: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	11, // 18: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
-	39, // 19: kcoord.admin.v1.TransactionEvent.successor:type_name -> kcoord.admin.v1.Actor
-	34, // 20: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
-	40, // 21: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	3,  // 22: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
-	9,  // 23: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
-	12, // 24: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
-	14, // 25: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
-	13, // 26: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
-	14, // 27: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
-	6,  // 28: kcoord.admin.v1.Transactions.PlanRetirement:input_type -> kcoord.admin.v1.RetirementRequest
-	6,  // 29: kcoord.admin.v1.Transactions.ApplyRetirement:input_type -> kcoord.admin.v1.RetirementRequest
-	18, // 30: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
-	20, // 31: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
-	22, // 32: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
-	25, // 33: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
-	0,  // 34: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
-	33, // 35: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
-	28, // 36: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
-	30, // 37: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
-	4,  // 38: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
-	10, // 39: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
-	14, // 40: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
-	16, // 41: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
-	14, // 42: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
-	17, // 43: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
-	7,  // 44: kcoord.admin.v1.Transactions.PlanRetirement:output_type -> kcoord.admin.v1.RetirementResponse
-	7,  // 45: kcoord.admin.v1.Transactions.ApplyRetirement:output_type -> kcoord.admin.v1.RetirementResponse
-	19, // 46: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
-	21, // 47: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
-	23, // 48: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
-	26, // 49: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
-	1,  // 50: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
-	35, // 51: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
-	29, // 52: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
-	31, // 53: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
-	38, // [38:54] is the sub-list for method output_type
-	22, // [22:38] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 4: kcoord.admin.v1.ListTransactionsResponse.in_doubt:type_name -> kcoord.admin.v1.AbortPlan
+	8,  // 5: kcoord.admin.v1.RetirementResponse.retirements:type_name -> kcoord.admin.v1.Retirement
+	11, // 6: kcoord.admin.v1.DescribeTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	38, // 7: kcoord.admin.v1.DescribedTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	14, // 8: kcoord.admin.v1.DescribedTransaction.in_doubt:type_name -> kcoord.admin.v1.AbortPlan
+	38, // 9: kcoord.admin.v1.AbortPlan.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	15, // 10: kcoord.admin.v1.AbortPlan.records:type_name -> kcoord.admin.v1.OpenRecords
+	14, // 11: kcoord.admin.v1.ListInDoubtResponse.transactions:type_name -> kcoord.admin.v1.AbortPlan
+	14, // 12: kcoord.admin.v1.CommitHangingRequest.plan:type_name -> kcoord.admin.v1.AbortPlan
+	38, // 13: kcoord.admin.v1.FindHangingRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	24, // 14: kcoord.admin.v1.FindHangingResponse.hanging:type_name -> kcoord.admin.v1.HangingTransaction
+	11, // 15: kcoord.admin.v1.ExplainTransactionResponse.transaction:type_name -> kcoord.admin.v1.DescribedTransaction
+	32, // 16: kcoord.admin.v1.ExplainTransactionResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	26, // 17: kcoord.admin.v1.ExplainedTransactions.transactions:type_name -> kcoord.admin.v1.ExplainTransactionResponse
+	32, // 18: kcoord.admin.v1.ListFencesResponse.events:type_name -> kcoord.admin.v1.TransactionEvent
+	11, // 19: kcoord.admin.v1.ListOpenTransactionsResponse.transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	11, // 20: kcoord.admin.v1.ListOpenTransactionsResponse.broker_transactions:type_name -> kcoord.admin.v1.DescribedTransaction
+	14, // 21: kcoord.admin.v1.ListOpenTransactionsResponse.in_doubt:type_name -> kcoord.admin.v1.AbortPlan
+	39, // 22: kcoord.admin.v1.TransactionEvent.successor:type_name -> kcoord.admin.v1.Actor
+	34, // 23: kcoord.admin.v1.SendOffsetsToTransactionRequest.group:type_name -> kcoord.admin.v1.ConsumerGroupMetadata
+	40, // 24: kcoord.admin.v1.SendOffsetsToTransactionRequest.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	3,  // 25: kcoord.admin.v1.Transactions.ListTransactions:input_type -> kcoord.admin.v1.ListTransactionsRequest
+	9,  // 26: kcoord.admin.v1.Transactions.DescribeTransactions:input_type -> kcoord.admin.v1.DescribeTransactionsRequest
+	12, // 27: kcoord.admin.v1.Transactions.PlanAbort:input_type -> kcoord.admin.v1.PlanAbortRequest
+	14, // 28: kcoord.admin.v1.Transactions.ApplyAbort:input_type -> kcoord.admin.v1.AbortPlan
+	13, // 29: kcoord.admin.v1.Transactions.PlanCommit:input_type -> kcoord.admin.v1.PlanCommitRequest
+	14, // 30: kcoord.admin.v1.Transactions.ApplyCommit:input_type -> kcoord.admin.v1.AbortPlan
+	6,  // 31: kcoord.admin.v1.Transactions.PlanRetirement:input_type -> kcoord.admin.v1.RetirementRequest
+	6,  // 32: kcoord.admin.v1.Transactions.ApplyRetirement:input_type -> kcoord.admin.v1.RetirementRequest
+	18, // 33: kcoord.admin.v1.Transactions.ListInDoubt:input_type -> kcoord.admin.v1.ListInDoubtRequest
+	20, // 34: kcoord.admin.v1.Transactions.CommitHanging:input_type -> kcoord.admin.v1.CommitHangingRequest
+	22, // 35: kcoord.admin.v1.Transactions.FindHanging:input_type -> kcoord.admin.v1.FindHangingRequest
+	25, // 36: kcoord.admin.v1.Transactions.ExplainTransaction:input_type -> kcoord.admin.v1.ExplainTransactionRequest
+	0,  // 37: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:input_type -> kcoord.admin.v1.ListQuarantinedTransactionsRequest
+	33, // 38: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:input_type -> kcoord.admin.v1.SendOffsetsToTransactionRequest
+	28, // 39: kcoord.admin.v1.Producers.ListFences:input_type -> kcoord.admin.v1.ListFencesRequest
+	30, // 40: kcoord.admin.v1.Producers.ListOpenTransactions:input_type -> kcoord.admin.v1.ListOpenTransactionsRequest
+	4,  // 41: kcoord.admin.v1.Transactions.ListTransactions:output_type -> kcoord.admin.v1.ListTransactionsResponse
+	10, // 42: kcoord.admin.v1.Transactions.DescribeTransactions:output_type -> kcoord.admin.v1.DescribeTransactionsResponse
+	14, // 43: kcoord.admin.v1.Transactions.PlanAbort:output_type -> kcoord.admin.v1.AbortPlan
+	16, // 44: kcoord.admin.v1.Transactions.ApplyAbort:output_type -> kcoord.admin.v1.ApplyAbortResponse
+	14, // 45: kcoord.admin.v1.Transactions.PlanCommit:output_type -> kcoord.admin.v1.AbortPlan
+	17, // 46: kcoord.admin.v1.Transactions.ApplyCommit:output_type -> kcoord.admin.v1.ApplyCommitResponse
+	7,  // 47: kcoord.admin.v1.Transactions.PlanRetirement:output_type -> kcoord.admin.v1.RetirementResponse
+	7,  // 48: kcoord.admin.v1.Transactions.ApplyRetirement:output_type -> kcoord.admin.v1.RetirementResponse
+	19, // 49: kcoord.admin.v1.Transactions.ListInDoubt:output_type -> kcoord.admin.v1.ListInDoubtResponse
+	21, // 50: kcoord.admin.v1.Transactions.CommitHanging:output_type -> kcoord.admin.v1.CommitHangingResponse
+	23, // 51: kcoord.admin.v1.Transactions.FindHanging:output_type -> kcoord.admin.v1.FindHangingResponse
+	26, // 52: kcoord.admin.v1.Transactions.ExplainTransaction:output_type -> kcoord.admin.v1.ExplainTransactionResponse
+	1,  // 53: kcoord.admin.v1.Transactions.ListQuarantinedTransactions:output_type -> kcoord.admin.v1.ListQuarantinedTransactionsResponse
+	35, // 54: kcoord.admin.v1.Transactions.SendOffsetsToTransaction:output_type -> kcoord.admin.v1.SendOffsetsToTransactionResponse
+	29, // 55: kcoord.admin.v1.Producers.ListFences:output_type -> kcoord.admin.v1.ListFencesResponse
+	31, // 56: kcoord.admin.v1.Producers.ListOpenTransactions:output_type -> kcoord.admin.v1.ListOpenTransactionsResponse
+	41, // [41:57] is the sub-list for method output_type
+	25, // [25:41] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_admin_txns_proto_init() }

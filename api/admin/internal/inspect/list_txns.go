@@ -40,7 +40,7 @@ func ListTxns(ctx context.Context, c Coordinator, l txn.List) ([]ListedTxn, erro
 	for _, s := range shards {
 		resp := s.(*kmsg.ListTransactionsResponse)
 		if len(resp.UnknownStateFilters) > 0 {
-			return nil, status.Errorf(codes.InvalidArgument, "%q is not a state of transactions: use Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit or CompleteAbort",
+			return nil, status.Errorf(codes.InvalidArgument, "%q is not a state of transactions: use Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort or InDoubt",
 				resp.UnknownStateFilters[0])
 		}
 		all = append(all, resp.TransactionStates...)

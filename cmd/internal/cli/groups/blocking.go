@@ -30,6 +30,8 @@ func formatBlocking(g *adminpb.DescribedGroup) string {
 			if b.StartedMs != nil {
 				line("open since", cli.FormatTime(b.GetStartedMs()))
 			}
+		case b.GetInDoubt():
+			line("transaction", fmt.Sprintf("of producer %d, in doubt (see kcoord txns in-doubt)", b.GetProducerId()))
 		case b.GetTransactionalId() == "":
 			line("transaction", fmt.Sprintf("of producer %d, unknown to kcoord (see kcoord txns find-hanging)", b.GetProducerId()))
 		default:

@@ -77,6 +77,7 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			if err := describeTransaction(a, x); err != nil {
 				return err
 			}
+			describeDoubts(ctx, api, x.GetInDoubt())
 		}
 		return cli.JoinErrors(errs)
 	})
@@ -124,7 +125,7 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 	} else if x.GetBypassUnknown() != "" {
 		line("warning", "kcoord cannot tell whether a producer uses this id directly at the broker: "+x.GetBypassUnknown())
 	}
-	if len(x.GetPartitions()) == 0 {
+	if len(x.GetPartitions()) == 0 || x.GetState() == admin.StateInDoubt { // describeDoubts prints the partitions in doubt
 		return nil
 	}
 	fmt.Println()

@@ -40,7 +40,7 @@ func (e *explainCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		case notFound == nil && a.IsData():
 			return a.PrintData(resp)
 		case notFound == nil:
-			return printExplanation(a, resp)
+			return printExplanation(ctx, a, api, resp)
 		case !isUnknownID(notFound):
 			return notFound
 		}
@@ -129,17 +129,18 @@ func explainAll(ctx context.Context, a *cli.AdminFlags, api cli.API, ids []strin
 		if i > 0 {
 			fmt.Println()
 		}
-		if err := printExplanation(a, resp); err != nil {
+		if err := printExplanation(ctx, a, api, resp); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func printExplanation(a *cli.AdminFlags, resp *adminpb.ExplainTransactionResponse) error {
+func printExplanation(ctx context.Context, a *cli.AdminFlags, api cli.API, resp *adminpb.ExplainTransactionResponse) error {
 	if err := describeTransaction(a, resp.GetTransaction()); err != nil {
 		return err
 	}
+	describeDoubts(ctx, api, resp.GetTransaction().GetInDoubt())
 	fmt.Println()
 	switch {
 	case len(resp.GetEvents()) > 0:

@@ -44,6 +44,36 @@ func (inDoubtCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 
 const mayBeCommit = "a part of its transaction may already be committed or aborted"
 
+const doubtDecision = `Commit it if the application's log or a checkpoint of Flink shows its commit:
+  kcoord txns commit --producer-id %[1]d
+Otherwise abort it:
+  kcoord txns abort --producer-id %[1]d
+`
+
+// describeDoubts prints a paragraph for each transaction in doubt, with the groups that it blocks and the commands that end it.
+func describeDoubts(ctx context.Context, api cli.API, doubts []*adminpb.AbortPlan) {
+	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+	defer cancel()
+	for _, p := range doubts {
+		fmt.Printf("\nThe transaction of producer id %d is in doubt. It blocks read_committed consumers:\n", p.GetProducerId())
+		for _, t := range p.GetPartitions() {
+			fmt.Printf("  topic     %s, partitions %s\n", table.Plain(t.GetTopic()), cli.FormatRanges(t.GetPartitions()))
+		}
+		readers, _ := cli.FindReaders(ctx, api, []cli.Transaction{p}) // after an error, all groups count as unchecked
+		blocked := readers.BlockedBy(p)
+		for _, id := range blocked.Groups {
+			fmt.Printf("  group     %s\n", table.Plain(id))
+		}
+		if blocked.HasUnchecked {
+			fmt.Println("  kcoord has not checked all groups that read these topics.")
+		}
+		if p.GetMayBeCommit() {
+			fmt.Println("A part of it may already be committed or aborted.")
+		}
+		fmt.Printf(doubtDecision, p.GetProducerId())
+	}
+}
+
 func listInDoubt(ctx context.Context, a *cli.AdminFlags) (resp *adminpb.ListInDoubtResponse, err error) {
 	err = a.CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		resp, err = api.ListInDoubt(ctx, &adminpb.ListInDoubtRequest{})

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/cli/moves"
@@ -34,7 +35,7 @@ type Command struct {
 }
 
 type listCommand struct {
-	State      []string       `placeholder:"STATE" help:"List only transactions in these states (Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort)."`
+	State      []string       `placeholder:"STATE" help:"List only transactions in these states (Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort, InDoubt)."`
 	ProducerID []int64        `placeholder:"ID" help:"List only transactions of these producer ids."`
 	LongerThan *time.Duration `placeholder:"DURATION" help:"List only transactions that have been open for longer than this, for example 10m or 1d."`
 	Pattern    string         `placeholder:"REGEXP" help:"List only transactional ids that match this regular expression (RE2) completely."`
@@ -56,10 +57,15 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			return err
 		}
 		if !l.WantsKcoord() {
-			resp.Transactions = nil
+			resp.Transactions, resp.InDoubt = nil, nil
 		}
 		all := slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions())
-		slices.SortFunc(all, func(a, b *adminpb.ListedTransaction) int {
+		for _, p := range resp.GetInDoubt() { // the transactions of earlier producers and of unknown ids need rows of their own
+			if !slices.ContainsFunc(all, func(x *adminpb.ListedTransaction) bool { return x.GetProducerId() == p.GetProducerId() }) {
+				all = append(all, &adminpb.ListedTransaction{TransactionalId: p.GetTransactionalId(), State: p.GetState(), ProducerId: p.GetProducerId(), Owner: admin.OwnerKcoord})
+			}
+		}
+		slices.SortStableFunc(all, func(a, b *adminpb.ListedTransaction) int {
 			return cmp.Compare(a.GetTransactionalId(), b.GetTransactionalId())
 		})
 		t := table.New("TRANSACTIONAL-ID", "STATE", ">PRODUCER-ID", "LAST-USED", "OWNER")

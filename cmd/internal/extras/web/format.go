@@ -144,7 +144,7 @@ func tone(word string) string {
 	case "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "rebalanced", "gap", "PrepareCommit", "PrepareAbort", "init", "timeout",
 		"admin-commit", "in-doubt-commit":
 		return "warn"
-	case "Dead", "reset", "rewind", "jump", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "commit-refused",
+	case "Dead", "InDoubt", "reset", "rewind", "jump", "offsets-deleted", "offsets-expired", "group-deleted", "group-expired", "commit-refused",
 		"init-aborts", "admin", "in-doubt-abort", "refused", "stale", "retired", "offsets-refused":
 		return "bad"
 	case "Ongoing", "taken", "given-back", "restored":

@@ -125,7 +125,7 @@ func (*nowView) CatchUp(g *adminpb.ListedGroup) string {
 
 // OpenCount returns the number of open transactions.
 func (n *nowView) OpenCount() string {
-	return atLeast(n.Open.GetTotal()+n.Open.GetBrokerTotal(), n.Open == nil || n.Open.GetBrokerUnknown() != "")
+	return atLeast(n.Open.GetTotal()+n.Open.GetBrokerTotal()+int32(len(n.Open.GetInDoubt())), n.Open == nil || n.Open.GetBrokerUnknown() != "")
 }
 
 // quorumNode is a row of the quorum's table.

@@ -7,19 +7,17 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 )
 
 const (
 	maxTransactions = 1000
-	// maxTopics limits the number of topics for which a view looks up the groups that read them.
-	maxTopics = 1000
 	// waitingAge is how old a transaction must be before the view lists the groups that read its topics.
 	waitingAge = time.Second
-	// maxReaders limits the groups that a view describes to find out whether a transaction blocks them.
-	maxReaders = 25
 )
 
 // transactionsView shows the open transactions, the groups with refused commits, and the latest events in which a producer was
@@ -31,6 +29,9 @@ type transactionsView struct {
 	Total         int32                         // the number of open transactions
 	BrokerUnknown string                        // why transactions of the broker may be missing
 	Open          paged[*transaction]
+	InDoubt       paged[*adminpb.AbortPlan]
+	DoubtsUnknown string                           // why transactions in doubt may be missing
+	Readers       *cli.Readers                     // nil if unknown
 	Events        paged[*adminpb.TransactionEvent] // the latest first
 	HistoryOff    bool
 
@@ -41,9 +42,7 @@ type transactionsView struct {
 // transaction is an open transaction.
 type transaction struct {
 	*adminpb.DescribedTransaction
-	Used         int64    // the percentage of its timeout that has passed
-	Waiting      []string // the groups that this transaction blocks, if they read with read_committed
-	HasUnchecked bool     // some groups were not checked, so Waiting may be incomplete
+	Used int64 // the percentage of its timeout that has passed
 }
 
 func loadTransactions(ctx context.Context, v *view) any {
@@ -52,6 +51,7 @@ func loadTransactions(ctx context.Context, v *view) any {
 	var (
 		open   []*adminpb.DescribedTransaction
 		events []*adminpb.TransactionEvent
+		doubts []*adminpb.AbortPlan
 	)
 	if id := v.typed("q"); id != "" { // q comes from the search field and is trimmed; links use the parameter id, which is not
 		v.query.Set("id", id)
@@ -59,15 +59,20 @@ func loadTransactions(ctx context.Context, v *view) any {
 	if id := v.Param("id"); id != "" {
 		v.Title = "Transactional id " + short(id)
 		open, events = t.loadOne(ctx, id)
+		doubts = t.One.GetInDoubt()
 	} else {
 		var (
-			listed *adminpb.ListOpenTransactionsResponse
-			fences *adminpb.ListFencesResponse
+			listed  *adminpb.ListOpenTransactionsResponse
+			fences  *adminpb.ListFencesResponse
+			inDoubt *adminpb.ListInDoubtResponse
 		)
 		fetch(ctx, v, "open transactions", &listed, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{
 			Limit: int32(min(v.pageNumber("open")*rowsPerPage+1, maxTransactions)), Broker: true,
 		})
 		fetch(ctx, v, "fences", &fences, v.api.ListFences, &adminpb.ListFencesRequest{WithoutRestarts: v.Param("restarts") == ""})
+		if !v.Node.GetWatchesOnly() {
+			fetch(ctx, v, "transactions in doubt", &inDoubt, v.api.ListInDoubt, &adminpb.ListInDoubtRequest{})
+		}
 		fetchMemberChecks(ctx, v, &t.MemberChecks, &adminpb.ListMemberChecksRequest{})
 		v.calls.Wait()
 		checks := slices.Concat(t.MemberChecks.GetChecks(), t.MemberChecks.GetStaleMembers())
@@ -75,6 +80,7 @@ func loadTransactions(ctx context.Context, v *view) any {
 		t.Checks = pageOf(v, "checks", checks, rowsPerPage)
 		open, t.Total, t.BrokerUnknown = oldestFirst(listed), listed.GetTotal()+listed.GetBrokerTotal(), listed.GetBrokerUnknown()
 		events, t.HistoryOff = fences.GetEvents(), fences.GetHistoryOff()
+		doubts, t.DoubtsUnknown = inDoubt.GetTransactions(), inDoubt.GetIncomplete()
 	}
 	var rows []*transaction
 	for _, d := range open {
@@ -82,8 +88,8 @@ func loadTransactions(ctx context.Context, v *view) any {
 		rows = append(rows, &transaction{DescribedTransaction: d, Used: min(max(used, 0), 100)})
 	}
 	t.Open, t.Events = pageOf(v, "open", rows, rowsPerPage), pageOf(v, "events", events, rowsPerPage)
-	t.Open.Total = int(t.Total)
-	t.addWaiting(ctx)
+	t.Open.Total, t.InDoubt = int(t.Total), pageOf(v, "doubts", doubts, rowsPerPage)
+	t.findReaders(ctx)
 	return t
 }
 
@@ -128,73 +134,22 @@ func openSince(t *adminpb.DescribedTransaction) int64 {
 	return cmp.Or(t.GetStartedMs(), t.GetUpdatedMs())
 }
 
-// addWaiting finds the groups that are blocked by the transactions on the page. Lag in a transaction's topic does not prove that
-// a group is blocked: the group may lag in another partition, or read with read_uncommitted.
-func (t *transactionsView) addWaiting(ctx context.Context) {
-	var topics []string
+// findReaders looks up the groups that read the topics of the transactions on the page.
+func (t *transactionsView) findReaders(ctx context.Context) {
+	var txns []cli.Transaction
+	for _, x := range t.InDoubt.Items {
+		txns = append(txns, x)
+	}
 	for _, x := range t.Open.Items {
-		for _, p := range x.GetPartitions() {
-			if t.Now.Sub(time.UnixMilli(x.GetStartedMs())) >= waitingAge && len(topics) < maxTopics && !slices.Contains(topics, p.GetTopic()) {
-				topics = append(topics, p.GetTopic())
-			}
+		if t.Now.Sub(time.UnixMilli(x.GetStartedMs())) >= waitingAge {
+			txns = append(txns, x)
 		}
 	}
-	if len(topics) == 0 {
-		return
+	find := func(ctx context.Context, txns *[]cli.Transaction, _ ...grpc.CallOption) (*cli.Readers, error) {
+		return cli.FindReaders(ctx, t.api, *txns)
 	}
-	var survey *adminpb.SurveyGroupsResponse
-	fetch(ctx, t.view, "the groups that wait", &survey, t.api.SurveyGroups, &adminpb.SurveyGroupsRequest{Limit: 1, Topics: topics})
+	fetch(ctx, t.view, "the groups that wait", &t.Readers, find, &txns)
 	t.calls.Wait()
-	blocking := t.loadBlocking(ctx, topics, survey.GetReaders())
-	for _, x := range t.Open.Items {
-		for _, p := range x.GetPartitions() {
-			readers, checked := survey.GetReaders()[p.GetTopic()], 0
-			for _, f := range readers.GetWorst() {
-				id := f.GetGroup().GetGroup()
-				blockers, isKnown := blocking[id]
-				if isKnown {
-					checked++
-				}
-				if slices.ContainsFunc(blockers, x.is) {
-					x.Waiting = append(x.Waiting, id)
-				}
-			}
-			x.HasUnchecked = x.HasUnchecked || checked < int(readers.GetCount()) || survey.GetLagPending() || survey.GetBrokerPending() ||
-				survey.GetBrokerUnknown()+survey.GetEndsUnknown()+survey.GetOffsetsUnknown() != ""
-		}
-		x.Waiting = slices.Compact(slices.Sorted(slices.Values(x.Waiting)))
-	}
-}
-
-// loadBlocking returns, for each group that reads one of the topics, the transactions that block it. A group is missing from the
-// result if kcoord cannot tell whether it is blocked.
-func (t *transactionsView) loadBlocking(ctx context.Context, topics []string, readers map[string]*adminpb.GroupFindings) map[string][]*adminpb.BlockingTransaction {
-	req := &adminpb.DescribeGroupsRequest{Broker: true, Offsets: true}
-	for _, topic := range topics {
-		for _, f := range readers[topic].GetWorst() {
-			if id := f.GetGroup().GetGroup(); len(req.Groups) < maxReaders && !slices.Contains(req.Groups, id) {
-				req.Groups = append(req.Groups, id)
-			}
-		}
-	}
-	if len(req.Groups) == 0 {
-		return nil
-	}
-	var described *adminpb.DescribeGroupsResponse
-	fetch(ctx, t.view, "the groups that wait", &described, t.api.DescribeGroups, req)
-	t.calls.Wait()
-	blocking := map[string][]*adminpb.BlockingTransaction{}
-	for _, g := range described.GetGroups() {
-		isComplete := g.GetErrorCode() == 0 && g.GetBlockingUnknown()+g.GetEndsUnknown() == ""
-		if len(g.GetBlocking()) > 0 || isComplete {
-			blocking[g.GetGroup()] = g.GetBlocking()
-		}
-	}
-	return blocking
-}
-
-func (x *transaction) is(b *adminpb.BlockingTransaction) bool {
-	return b.GetTransactionalId() == x.GetTransactionalId()
 }
 
 // fenceHeadline says who fenced or replaced whom in an event. It returns "" if the event names only one client.

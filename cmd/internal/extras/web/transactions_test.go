@@ -33,7 +33,7 @@ func TestTransactionsOfTheBroker(t *testing.T) {
 			}},
 		})
 		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Readers: map[string]*pb.GroupFindings{"orders": attention(1, &pb.ListedGroup{Group: "ledger"})}})
-		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "ledger", Blocking: []*pb.BlockingTransaction{{TransactionalId: "old"}}})
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "ledger", Blocking: []*pb.BlockingTransaction{{TransactionalId: "old", ProducerId: 42}}})
 		r := h.get("/transactions")
 		r.expect(200, "Open transactions 2", "old at the broker Ongoing 1 h", "in orders 3 Blocks these groups if they use read_committed: ledger", "txns abort young", "!txns abort old")
 		if !regexp.MustCompile(`old at .* young`).MatchString(r.text()) {
@@ -77,6 +77,32 @@ func TestTransactionsNameWaitingGroups(t *testing.T) {
 		h.get("/transactions").expect(200, "read_committed: all, only-a Abort", "read_committed: all, only-ccc and perhaps others Abort")
 		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{Group: "all", BlockingUnknown: "no leader"})
 		h.get("/transactions").expect(200, "bb 0 kcoord has not checked all groups", "!these groups")
+	})
+}
+
+func TestTransactionsInDoubt(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		doubt := func(id string, producer int64) *pb.AbortPlan {
+			return &pb.AbortPlan{TransactionalId: id, ProducerId: producer, State: "InDoubt", Partitions: []*pb.TopicPartitions{{Topic: "orders", Partitions: []int32{3}}}}
+		}
+		doubts := []*pb.AbortPlan{doubt("pay", 7), doubt("", 8)}
+		h.answers["ListInDoubt"] = with(&pb.ListInDoubtResponse{Transactions: doubts})
+		h.answers["ListOpenTransactions"] = with(&pb.ListOpenTransactionsResponse{InDoubt: doubts})
+		h.answers["ExplainTransaction"] = with(&pb.ExplainTransactionResponse{Transaction: &pb.DescribedTransaction{Exists: true, State: "InDoubt", InDoubt: doubts[:1]}})
+		h.answers["SurveyGroups"] = with(&pb.SurveyGroupsResponse{Readers: map[string]*pb.GroupFindings{"orders": attention(1, &pb.ListedGroup{Group: "ledger"})}})
+		h.answers["DescribeGroups"] = described(&pb.DescribedGroup{
+			Group: "ledger", Blocking: []*pb.BlockingTransaction{{TransactionalId: "pay", ProducerId: 7, InDoubt: true}},
+		})
+		for _, path := range []string{"/transactions", "/transactions?id=pay"} {
+			h.get(path).expect(200, "pay producer id 7 InDoubt Blocks reads with read_committed in orders 3 Blocks these groups if they use read_committed: ledger",
+				"kcoord txns commit --producer-id 7", "kcoord txns abort --producer-id 7", "!No transaction is open")
+		}
+		h.get("/transactions").expect(200, "unknown producer id 8 InDoubt Blocks reads with read_committed in orders 3 Commit it")
+		h.get("/").expect(200, "Open transactions 2 ")
+		h.get("/group?id=ledger").expect(200, "the transaction of producer 7, which is in doubt.")
+
+		h.answers["ListInDoubt"] = with(&pb.ListInDoubtResponse{Incomplete: "orders-3 has not answered"})
+		h.get("/transactions").expect(200, "Transactions in doubt may be missing: orders-3 has not answered.", "!No transaction is open")
 	})
 }
 

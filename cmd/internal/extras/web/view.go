@@ -35,7 +35,7 @@ type view struct {
 	NeedsToken       bool   // commands need KCOORD_TOKEN
 	NeedsCertificate bool   // commands need KCOORD_TLS_CERT
 
-	api        api
+	api        cli.API
 	query      url.Values
 	isUpdate   bool   // the page's JavaScript has sent the request
 	canWait    bool   // isUpdate is set, or the visitor has chosen to wait for slow data

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
 	"github.com/kcoord/kcoord/internal/panics"
 )
@@ -38,23 +39,9 @@ type Options struct {
 // Page serves the views and their files.
 type Page struct {
 	Options
-	api     api
+	api     cli.API
 	renders chan struct{} // one element for each view in flight
 	plans   *plans
-}
-
-// api is the part of the admin API that the web page reads.
-type api struct {
-	adminpb.NodeClient
-	adminpb.GroupsClient
-	adminpb.LagsClient
-	adminpb.HistoryClient
-	adminpb.TransactionsClient
-	adminpb.ProducersClient
-	adminpb.QuorumClient
-	adminpb.VersionsClient
-	adminpb.RecordsClient
-	adminpb.MemberChecksClient
 }
 
 const (
@@ -67,12 +54,7 @@ var errBusy = errors.New("kcoord is serving too many views of its page: try agai
 
 // New returns a page. Call Close to end its work in the background.
 func New(o Options) *Page {
-	c := o.Admin
-	return &Page{Options: o, renders: make(chan struct{}, maxRenders), plans: newPlans(), api: api{
-		adminpb.NewNodeClient(c), adminpb.NewGroupsClient(c), adminpb.NewLagsClient(c), adminpb.NewHistoryClient(c),
-		adminpb.NewTransactionsClient(c), adminpb.NewProducersClient(c), adminpb.NewQuorumClient(c), adminpb.NewVersionsClient(c),
-		adminpb.NewRecordsClient(c), adminpb.NewMemberChecksClient(c),
-	}}
+	return &Page{Options: o, renders: make(chan struct{}, maxRenders), plans: newPlans(), api: cli.NewAPI(o.Admin)}
 }
 
 // Close cancels the downgrade plan that is being computed.

@@ -47,6 +47,11 @@ func (c *Comparison) InDoubt() (all []InDoubt) {
 	return all
 }
 
+// PartitionsInDoubt returns the partitions in which a producer's transaction is in doubt. It does not block.
+func (c *Comparison) PartitionsInDoubt(id txn.ProducerID) txn.Topics {
+	return c.unwritten.topicsOf(id, markerInDoubt)
+}
+
 // SearchDoubts updates the transactions in doubt, which are open transactions whose decision a restore may have lost. It forgets
 // those that other tools have ended. For a restored log, it also searches for new candidates (see Search.Suspects). After each
 // start of the node, every call searches until ConfirmDoubts declares the search complete. If there is nothing to do,
@@ -133,7 +138,7 @@ func (c *Comparison) ConfirmDoubts(confirmed []InDoubt, isComplete bool) error {
 func (c *Comparison) Decide(x InDoubt, commit bool) (isDecided bool, err error) {
 	c.deciding.Lock()
 	defer c.deciding.Unlock()
-	topics := c.unwritten.topicsOf(x.Producer.ID, markerInDoubt)
+	topics := c.PartitionsInDoubt(x.Producer.ID)
 	if len(topics) == 0 || !topics.Contain(x.Topics) || !x.Topics.Contain(topics) {
 		return false, nil
 	}

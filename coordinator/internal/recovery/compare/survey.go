@@ -191,7 +191,7 @@ func (c *Comparison) retireRestored(e *evidence) error {
 	doubtful := txnstate.TopicsOf(r.InDoubt...)
 	logged := unwrittenOf(e.logged, markerInDoubt, doubtful.Within(e.logged.Topics))
 	logged.MayHaveMarker = e.mayHaveEndedPartly()
-	later := logged.as(markerInDoubt, doubtful.Without(logged.Topics).Without(c.unwritten.topicsOf(r.ProducerID, markerInDoubt)))
+	later := logged.as(markerInDoubt, doubtful.Without(logged.Topics).Without(c.PartitionsInDoubt(r.ProducerID)))
 	later.Status = txnstate.Ongoing.String() // the logged commit or abort does not apply to these partitions
 	missing, err := c.holdingOffsets(unwrittenOf(e.logged, markerRestored, e.missing))
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
@@ -153,12 +154,20 @@ func (f blockerFinder) firstOpen(ctx context.Context, partitions []entity.TopicP
 	if err != nil {
 		return nil, err
 	}
+	inDoubt := map[int64]coordinator.InDoubt{}
+	if node := f.inspector.Node(); node != nil {
+		for _, x := range node.Doubts().InDoubt() {
+			inDoubt[int64(x.Producer.ID)] = x
+		}
+	}
 	first := map[entity.TopicPartition]*Blocking{}
 	for p, d := range producers {
 		b := &Blocking{Blocker: diagnosis.Blocker{ProducerID: d.ProducerID}, since: time.UnixMilli(d.LastTimestamp)}
 		if x := own[d.ProducerID]; inspect.HasPartition(x.Topics, p) {
 			b.TransactionalID, b.Client = x.TransactionalID, x.Owner
 			b.Started, b.since, b.Obstacle = x.Started, x.Started, x.Obstacle
+		} else if x := inDoubt[d.ProducerID]; inspect.HasPartition(x.Topics, p) {
+			b.TransactionalID, b.IsInDoubt = x.TransactionalID, true
 		}
 		first[p] = b
 	}
@@ -192,7 +201,7 @@ func (f blockerFinder) ownTxns(ctx context.Context, producers []int64) (map[int6
 func (f blockerFinder) nameAtBroker(ctx context.Context, all []*Blocking) error {
 	unnamed := map[int64][]*Blocking{}
 	for _, b := range all {
-		if b.TransactionalID == "" {
+		if b.TransactionalID == "" && !b.IsInDoubt {
 			unnamed[b.ProducerID] = append(unnamed[b.ProducerID], b)
 		}
 	}
