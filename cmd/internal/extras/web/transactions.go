@@ -152,7 +152,7 @@ func (t *transactionsView) findReaders(ctx context.Context) {
 	t.calls.Wait()
 }
 
-// fenceHeadline says who fenced or replaced whom in an event. It returns "" if the event names only one client.
+// fenceHeadline says who fenced or replaced whom in an event. It returns "" if the event is not about two clients.
 func fenceHeadline(e *adminpb.TransactionEvent) string {
 	who := client(e.GetPrincipal(), cmp.Or(e.GetUser(), e.GetClientId()), e.GetClientHost())
 	other := client(e.GetOtherPrincipal(), e.GetOtherClientId(), e.GetOtherClientHost())
@@ -161,10 +161,12 @@ func fenceHeadline(e *adminpb.TransactionEvent) string {
 		return memberName(e.GetSuccessor()) + " has replaced " + cmp.Or(who, "a client") + "."
 	case other == "":
 		return ""
-	case rule == "init" || rule == "init-aborts" || rule == "admin" || rule == "admin-commit":
+	case rule == "init" || rule == "init-aborts" || rule == "admin" || rule == "admin-commit" || rule == "admin-retire":
 		return cmp.Or(who, "A client") + " fenced " + other + "."
-	case rule == "timeout":
+	case rule == "timeout" || rule == "retired":
 		return "kcoord fenced " + other + "."
+	case rule == "refused":
+		return cmp.Or(who, "A client") + " was refused. The id belongs to " + other + "."
 	}
-	return cmp.Or(who, "A client") + " was refused. The id belongs to " + other + "."
+	return ""
 }

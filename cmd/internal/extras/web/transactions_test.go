@@ -148,3 +148,16 @@ func TestFencesLeaveOutRestarts(t *testing.T) {
 	h.get("/transactions?wait").expect(200, "No producer was fenced or refused, apart from restarts.")
 	h.get("/transactions?wait&restarts=true").expect(200, "pay init")
 }
+
+func TestOnlyARefusalIsCalledOne(t *testing.T) {
+	for rule, want := range map[string]string{
+		"retired":      "kcoord fenced pay at 10.0.0.1.",
+		"admin-retire": "A client fenced pay at 10.0.0.1.",
+		"rotated":      "",
+		"refused":      "A client was refused. The id belongs to pay at 10.0.0.1.",
+	} {
+		if got := fenceHeadline(&pb.TransactionEvent{Rule: rule, OtherClientId: "pay", OtherClientHost: "10.0.0.1"}); got != want {
+			t.Errorf("%s: %q, want %q", rule, got, want)
+		}
+	}
+}
