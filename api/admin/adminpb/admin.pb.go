@@ -100,7 +100,9 @@ type DescribeNodeResponse struct {
 	// The node's clock, in milliseconds since 1970.
 	NowMs int64 `protobuf:"varint,10,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// The setting sidecar.takes.port. Tools then reach the broker at "advertised", because only kcoord can use "upstream".
-	TakesPort     bool `protobuf:"varint,11,opt,name=takes_port,json=takesPort,proto3" json:"takes_port,omitempty"`
+	TakesPort bool `protobuf:"varint,11,opt,name=takes_port,json=takesPort,proto3" json:"takes_port,omitempty"`
+	// The id of the node in its quorum. Absent: it runs alone.
+	NodeId        *int32 `protobuf:"varint,12,opt,name=node_id,json=nodeId,proto3,oneof" json:"node_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -210,6 +212,13 @@ func (x *DescribeNodeResponse) GetTakesPort() bool {
 		return x.TakesPort
 	}
 	return false
+}
+
+func (x *DescribeNodeResponse) GetNodeId() int32 {
+	if x != nil && x.NodeId != nil {
+		return *x.NodeId
+	}
+	return 0
 }
 
 // Replicas describes the partitions of all topics that kcoord's account may describe.
@@ -3735,7 +3744,7 @@ const file_admin_proto_rawDesc = "" +
 	"\vadmin.proto\x12\x0fkcoord.admin.v1\"O\n" +
 	"\x13DescribeNodeRequest\x12\x1c\n" +
 	"\tcondition\x18\x01 \x01(\bR\tcondition\x12\x1a\n" +
-	"\breplicas\x18\x02 \x01(\bR\breplicas\"\xa7\x03\n" +
+	"\breplicas\x18\x02 \x01(\bR\breplicas\"\xd1\x03\n" +
 	"\x14DescribeNodeResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x16\n" +
 	"\x06listen\x18\x02 \x01(\tR\x06listen\x12\x1e\n" +
@@ -3751,10 +3760,13 @@ const file_admin_proto_rawDesc = "" +
 	"\x06now_ms\x18\n" +
 	" \x01(\x03R\x05nowMs\x12\x1d\n" +
 	"\n" +
-	"takes_port\x18\v \x01(\bR\ttakesPortB\f\n" +
+	"takes_port\x18\v \x01(\bR\ttakesPort\x12\x1c\n" +
+	"\anode_id\x18\f \x01(\x05H\x02R\x06nodeId\x88\x01\x01B\f\n" +
 	"\n" +
 	"_conditionB\v\n" +
-	"\t_replicas\"\x80\x02\n" +
+	"\t_replicasB\n" +
+	"\n" +
+	"\b_node_id\"\x80\x02\n" +
 	"\bReplicas\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x01(\x05R\n" +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -93,13 +94,17 @@ func (a *answers) conditions() []*adminpb.NodeCondition {
 	return all
 }
 
-// spansElection reports whether the quorum had a leader, but lost it during some of the calls.
+// NoLeader is a part of a node's problem while the node has no leader.
+const NoLeader = "this node cannot reach a leader of its quorum"
+
+// spansElection reports whether the quorum lost or got a leader during the calls.
 func (a *answers) spansElection() bool {
 	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.inDoubt.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
 	if a.quorum.resp.GetLeaderId() < 0 {
 		return a.node.GetCondition().GetProblem() == "" // there is no leader now; the first call, DescribeNode, would have reported a problem if there had been none then
 	}
-	return slices.ContainsFunc(errs, admin.IsLeaderChange)
+	hasGotLeader := a.quorum.resp != nil && strings.Contains(a.node.GetCondition().GetProblem(), NoLeader)
+	return hasGotLeader || slices.ContainsFunc(errs, admin.IsLeaderChange)
 }
 
 func (r Reader) ask(ctx context.Context) (*answers, error) {

@@ -23,12 +23,17 @@ type follower struct {
 	calls *int
 	// handsOver means that the leader resigns during the first reading.
 	handsOver bool
+	// isElecting means that the quorum gets its leader during the first reading.
+	isElecting bool
 }
 
 func (f follower) Invoke(_ context.Context, _ string, _, resp any, _ ...grpc.CallOption) error {
 	switch resp := resp.(type) {
 	case *adminpb.DescribeNodeResponse:
-		*f.calls++
+		if *f.calls++; f.isElecting && *f.calls == 1 {
+			resp.Condition = &adminpb.NodeCondition{Problem: NoLeader}
+			return nil
+		}
 		return prototext.Unmarshal([]byte(`condition {node_id: 2}`), resp)
 	case *adminpb.DescribeQuorumResponse:
 		if f.handsOver && *f.calls == 1 {
@@ -88,6 +93,30 @@ func TestHandoverRaisesNoAlarm(t *testing.T) {
 		s, err := Reader{API: cli.NewAPI(follower{calls: new(int), handsOver: true}), SkipsLists: true}.Read(t.Context())
 		if !IsHealthy(s) {
 			t.Errorf("%v, %v", s, err)
+		}
+	})
+}
+
+func TestStatusDoesNotSpanAnElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, err := Reader{API: cli.NewAPI(follower{calls: new(int), isElecting: true}), SkipsLists: true}.Read(t.Context())
+		if !IsHealthy(s) {
+			t.Errorf("%v, %v", s, err)
+		}
+	})
+}
+
+func TestRecentDropsAStatusWithAnotherProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls int
+		var problem string
+		r := Recent{Reader: Reader{API: cli.NewAPI(follower{calls: &calls}), SkipsLists: true}, MinReuse: time.Hour, Problem: func() string { return problem }}
+		r.GetOrPrevious(t.Context())
+		r.GetOrPrevious(t.Context())
+		problem = NoLeader
+		r.GetOrPrevious(t.Context())
+		if calls != 2 {
+			t.Errorf("%d readings, want one before the problem and one after it", calls)
 		}
 	})
 }

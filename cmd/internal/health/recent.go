@@ -19,6 +19,8 @@ const (
 type Recent struct {
 	Reader   Reader
 	MinReuse time.Duration
+	// Problem returns the current problem of the node. A status with another problem is not reused. Problem may be nil.
+	Problem func() string
 
 	mu       sync.Mutex
 	latest   *reading
@@ -58,7 +60,7 @@ func (r *Recent) GetOrPrevious(ctx context.Context) *adminpb.DescribeStatusRespo
 func (r *Recent) current() *reading {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.latest != nil && r.latest.hasExpired() {
+	if r.latest != nil && r.latest.hasExpired(r.Problem) {
 		r.previous, r.latest = r.latest.status, nil
 	}
 	if r.latest == nil {
@@ -78,10 +80,10 @@ func (r *Recent) read(into *reading) {
 	into.expires = time.Now().Add(max(r.MinReuse, min(reuseFactor*time.Since(began), maxReuse)))
 }
 
-func (r *reading) hasExpired() bool {
+func (r *reading) hasExpired(problem func() string) bool {
 	select {
 	case <-r.done:
-		return !time.Now().Before(r.expires)
+		return !time.Now().Before(r.expires) || problem != nil && problem() != r.status.GetNode().GetCondition().GetProblem()
 	default:
 		return false
 	}

@@ -78,6 +78,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 	}}
 	if q := s.quorum; q != nil {
 		o.Router, o.Quorum, o.BrokerOf = q.roles.route, q.replica, latestBrokerOf
+		o.Node.NodeId = new(q.membership.NodeID)
 	}
 	o.Access, o.Backups, o.CurrentNode, o.Lag = s.adminAccess, s, s.nodes.latest.Load, &s.lags
 	o.Metrics, o.Condition, o.Replicas = s.metrics, s.conditionReader(), s.replicasReader()

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/server/clientpath"
 	"github.com/kcoord/kcoord/internal/diskspace"
 	"github.com/kcoord/kcoord/storage/quorum"
@@ -157,7 +158,7 @@ func (s *server) readinessWarning() string {
 
 func (s *server) reachWarning() string {
 	if s.quorum != nil && !s.quorum.roles.hasLeader() {
-		return "this node cannot reach a leader of its quorum"
+		return health.NoLeader
 	}
 	for _, l := range s.clientListeners {
 		if l.Gateway == nil {

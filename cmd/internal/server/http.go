@@ -47,7 +47,7 @@ func (s *server) serveHTTP(l listeners, broker *admin.Broker, a *admin.Server) {
 			s.checkAlive, s.checkReady, s.readinessWarning)
 	}
 	if s.config.HasPage {
-		status := &health.Recent{Reader: s.statusReader(a)}
+		status := &health.Recent{Reader: s.statusReader(a), Problem: s.problem}
 		page := web.New(web.Options{Admin: a.InProcess(), Access: access, Status: status.Get, Health: s.problem})
 		page.Register(mux)
 		s.onClose(func(context.Context) error { page.Close(); return nil })

@@ -55,7 +55,7 @@ type harness struct {
 var onLoopback = httpaccess.Access{Address: netip.MustParseAddrPort("127.0.0.1:9094"), Host: "127.0.0.1"}
 
 func newHarness(t *testing.T, a httpaccess.Access) *harness {
-	server := admin.New(admin.Options{Access: a.Access, Node: &adminpb.DescribeNodeResponse{Advertised: "secret-host:9092"}})
+	server := admin.New(admin.Options{Access: a.Access, Node: &adminpb.DescribeNodeResponse{Advertised: "secret-host:9092", NodeId: new(int32(2))}})
 	h := &harness{t: t, mux: http.NewServeMux(), guard: server.InProcess(), answers: map[string]answer{
 		"DescribeQuorum": failure(codes.FailedPrecondition, "alone"),
 		"SurveyGroups":   with(&adminpb.SurveyGroupsResponse{Attention: &adminpb.GroupFindings{}}),

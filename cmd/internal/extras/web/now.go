@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -28,7 +27,6 @@ type nowView struct {
 	Refused             *adminpb.ListMemberChecksResponse
 	Status              *adminpb.DescribeStatusResponse
 	Quorum              *adminpb.DescribeQuorumResponse
-	IsAlone             bool // this kcoord has no quorum
 }
 
 func (p *Page) loadNow(ctx context.Context, v *view) any {
@@ -54,11 +52,9 @@ func (p *Page) loadNow(ctx context.Context, v *view) any {
 	fetch(ctx, v, "deleted groups", &n.Deleted, v.api.ListDeletedGroups, deleted)
 	fetch(ctx, v, "open transactions", &n.Open, v.api.ListOpenTransactions, &adminpb.ListOpenTransactionsRequest{Limit: 1, Broker: true})
 	fetch(ctx, v, "what needs attention", &n.Status, p.describeStatus(v), &adminpb.DescribeStatusRequest{})
-	var alone string
-	fetch(ctx, v, "the quorum", &n.Quorum, accept(codes.FailedPrecondition, &alone, v.api.DescribeQuorum), &adminpb.DescribeQuorumRequest{})
 	v.calls.Wait()
-	n.IsAlone = alone != ""
-	if n.Status != nil { // the status already includes the node's health
+	n.Quorum = n.Status.GetQuorum() // a call of its own could see another moment than the problems above it
+	if n.Status != nil {            // the status already includes the node's health
 		v.Health = ""
 	}
 

@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
 func attention(count int32, groups ...*pb.ListedGroup) *pb.GroupFindings {
@@ -200,5 +202,22 @@ func TestNowShowsTheClientsWay(t *testing.T) {
 		if strings.Contains(r.html, `id="health"`) {
 			h.t.Errorf("the disk is reported twice: %s", r.text())
 		}
+	})
+}
+
+func TestViewShowsOneMoment(t *testing.T) {
+	inBubble(t, func(h *harness) {
+		var calls atomic.Int32
+		h.health = health.NoLeader
+		h.answers["DescribeQuorum"] = func(context.Context, any) (proto.Message, error) { // each call sees a later election
+			return &pb.DescribeQuorumResponse{LeaderId: []int32{-1, 1}[min(calls.Add(1)-1, 1)]}, nil
+		}
+		h.get("/").expect(200, "The quorum has no leader", "There is no leader.", "!leads", "as node 2 sees it")
+
+		h.answers["DescribeVersions"] = func(context.Context, any) (proto.Message, error) { // the call outlasts the election
+			h.health = ""
+			return &pb.DescribeVersionsResponse{}, nil
+		}
+		h.get("/versions").expect(200, "!cannot reach a leader", "as node 2 sees it")
 	})
 }

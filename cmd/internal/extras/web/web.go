@@ -104,7 +104,11 @@ func (p *Page) render(r *http.Request, name string, node *adminpb.DescribeNodeRe
 	defer cancel()
 	var out bytes.Buffer
 	err = panics.Catch(func() {
-		if err := templates().ExecuteTemplate(&out, name+".html", load(ctx, v)); err != nil {
+		data := load(ctx, v)
+		if v.Health != "" { // the problem may have ended while the calls waited, and the view must not show it above their answers
+			v.Health = p.Health()
+		}
+		if err := templates().ExecuteTemplate(&out, name+".html", data); err != nil {
 			panic(err) // ExecuteTemplate returns a panic in a template function as an error; handle it like any other panic
 		}
 	})

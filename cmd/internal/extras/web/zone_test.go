@@ -32,7 +32,7 @@ func TestTimesAreLocal(t *testing.T) {
 	inBubble(t, func(h *harness) {
 		h.answers["ListGroupEvents"] = events(&pb.GroupEvent{AtMs: ago(time.Hour), Kind: "reset", Changes: []*pb.OffsetMove{{Topic: "t", After: new(int64)}}})
 		for zone, want := range map[string][]string{
-			"Asia/Kathmandu": {"Over time UTC+5:45", "Jan 1 04:45:00 UTC+5:45 reset", "Jan 1 01:00 02:00 03:00 04:00 05:00", "As of Jan 1 05:45:00 UTC+5:45."},
+			"Asia/Kathmandu": {"Over time UTC+5:45", "Jan 1 04:45:00 UTC+5:45 reset", "Jan 1 01:00 02:00 03:00 04:00 05:00", "As of Jan 1 05:45:00 UTC+5:45,"},
 			"Mars/Olympus":   {"Dec 31 23:00:00 UTC reset"},
 			"../zoneinfo":    {"Dec 31 23:00:00 UTC reset"},
 		} {
