@@ -79,7 +79,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 }
 
 func formatFinding(f check.Finding) string {
-	lines := strings.Split(cli.WrapText(table.Plain(f.Text), 74), "\n")
+	lines := strings.Split(cli.Advice(cli.WrapText(table.Plain(f.Text), 74)), "\n")
 	for line := range strings.Lines(f.Settings + f.Command) { // not wrapped, so that it can be copied
 		lines = append(lines, "  "+table.Plain(strings.TrimSuffix(line, "\n")))
 	}

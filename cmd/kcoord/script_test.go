@@ -35,7 +35,7 @@ var update = flag.Bool("update", false, "update the expected output in the scrip
 
 func TestMain(m *testing.M) {
 	slow.Overlap(5)
-	testscript.Main(m, map[string]func(){"kcoord": main})
+	testscript.Main(m, map[string]func(){"kcoord": mainOfScripts})
 }
 
 // TestScripts runs the command line as users do. In addition to the commands of testscript, scripts can use the
@@ -71,6 +71,7 @@ func TestScripts(t *testing.T) {
 		Dir:           "testdata/script",
 		UpdateScripts: *update,
 		Setup: func(env *testscript.Env) error {
+			expectPastable(t, env)
 			env.Setenv("NO_COLOR", "1")
 			env.Setenv("GOGC", "400") // most commands then end before their first garbage collection
 			env.Setenv("CA", ca.Truststore)

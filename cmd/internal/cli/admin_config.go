@@ -12,9 +12,13 @@ import (
 )
 
 // AdminOf returns the AdminFlags that reach the kcoord which runs with the settings c. It is for commands that have no admin
-// flags of their own. The credentials come from the environment.
+// flags of their own. The credentials come from the environment. From now on, Advice uses these flags.
 func AdminOf(c config.Config) *AdminFlags {
-	return &AdminFlags{Admin: dialAddress(c.Admin), tlsFlags: tlsFromEnv(), serverSSL: c.AdminSSL}
+	a := &AdminFlags{Admin: dialAddress(c.Admin), tlsFlags: tlsFromEnv(), serverSSL: c.AdminSSL}
+	if a.Admin != "" {
+		caller.Store(a)
+	}
+	return a
 }
 
 // readConfig applies the file named by --config, at most once. --admin and KCOORD_ADMIN override the address in the file, as they

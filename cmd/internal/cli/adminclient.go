@@ -46,6 +46,7 @@ type AdminFlags struct {
 func (a *AdminFlags) AfterApply(c *kong.Context) error {
 	a.hasAdminFlag = slices.ContainsFunc(c.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "admin" })
 	c.Bind(a)
+	caller.Store(a)
 	return nil
 }
 
@@ -222,6 +223,6 @@ func (a *AdminFlags) PrintNote(text string) error {
 	if a.IsData() {
 		return nil
 	}
-	_, err := fmt.Println(text)
+	_, err := fmt.Println(Advice(text))
 	return err
 }

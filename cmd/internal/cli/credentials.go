@@ -33,9 +33,9 @@ func tlsFromEnv() tlsFlags {
 	return tlsFlags{TLS: hasTLS, TLSCA: os.Getenv("KCOORD_TLS_CA"), TLSCert: os.Getenv("KCOORD_TLS_CERT"), TLSKey: os.Getenv("KCOORD_TLS_KEY")}
 }
 
-// ConnectionFlags returns the flags that another command needs to reach the same kcoord. It leaves out a flag if the environment
+// connectionFlags returns the flags that another command needs to reach the same kcoord. It leaves out a flag if the environment
 // or the default already supplies its value.
-func (a *AdminFlags) ConnectionFlags() string {
+func (a *AdminFlags) connectionFlags() string {
 	implied := tlsFromEnv()
 	var words []string
 	add := func(flag, value, impliedValue string) {
@@ -48,6 +48,11 @@ func (a *AdminFlags) ConnectionFlags() string {
 		add("--admin", a.Admin, cmp.Or(os.Getenv("KCOORD_ADMIN"), DefaultAdmin))
 	} else if a.hasAdminFlag {
 		add("--admin", a.Admin, "")
+	}
+	if a.Config == "" && a.TLSCA == "" && a.serverSSL.HasKeystore() { // the other command does not get the server's settings
+		if stores, err := ssl.Open(a.serverSSL); err == nil {
+			add("--tls-fingerprint", Fingerprint(stores.Certificate().Raw), "")
+		}
 	}
 	add("--tls-ca", a.TLSCA, implied.TLSCA)
 	add("--tls-cert", a.TLSCert, implied.TLSCert)

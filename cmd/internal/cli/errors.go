@@ -2,9 +2,7 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
@@ -32,7 +30,7 @@ func PrintError(err error) int {
 	if err == nil {
 		return 0
 	}
-	fmt.Fprintf(os.Stderr, "kcoord: %s\n", usererror.OneLine(err))
+	Warnf("kcoord: %s", usererror.OneLine(err))
 	if usererror.Is(err) {
 		return ExitUserError
 	}

@@ -35,7 +35,7 @@ func (a API) ListGroups(ctx context.Context, req *adminpb.ListGroupsRequest, opt
 	}
 	slices.SortFunc(all.Groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(a.GetGroup(), b.GetGroup()) })
 	if all.OffsetsUnknown != "" {
-		fmt.Fprintf(os.Stderr, "Warning: the offsets of some groups are unknown: %s\n", table.Plain(all.OffsetsUnknown))
+		Warnf("Warning: the offsets of some groups are unknown: %s", table.Plain(all.OffsetsUnknown))
 	}
 	return all, nil
 }
@@ -53,7 +53,7 @@ func WarnOfLag(groups []*adminpb.ListedGroup) {
 	}
 	unknown := slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return !IsPartial(g) || g.GetIgnored() })
 	if len(unknown) > 0 {
-		fmt.Fprintf(os.Stderr, "Warning: the lag or its age is unknown in some partitions of %s, such as %q. kcoord groups describe shows them.\n",
+		Warnf("Warning: the lag or its age is unknown in some partitions of %s, such as %q. kcoord groups describe shows them.",
 			table.Count(int64(len(unknown)), "group"), unknown[0].GetGroup())
 	}
 }

@@ -79,15 +79,15 @@ func (a *AdminFlags) PrintLagNotes(offsets []*adminpb.PartitionOffset, endsUnkno
 		}
 		slices.Sort(topics)
 		if topics != nil {
-			fmt.Fprintf(os.Stderr, format, strings.Join(slices.Compact(topics), ", "))
+			Warnf(format, strings.Join(slices.Compact(topics), ", "))
 		}
 	}
 	if slices.ContainsFunc(offsets, HasLost) {
 		fmt.Fprintln(os.Stderr, lostNote)
 	}
-	note("Warning: some offsets in %s are beyond the end of the log, so consumers will skip records or be reset. kcoord offsets reset corrects them.\n",
+	note("Warning: some offsets in %s are beyond the end of the log, so consumers will skip records or be reset. kcoord offsets reset corrects them.",
 		func(o *adminpb.PartitionOffset) bool { return o.GetLag() < 0 })
-	note("Some offsets in %s are 1 below the start of the log. The deleted offset is usually a transaction marker, so it does not count as lost.\n",
+	note("Some offsets in %s are 1 below the start of the log. The deleted offset is usually a transaction marker, so it does not count as lost.",
 		func(o *adminpb.PartitionOffset) bool {
 			return o.Lag != nil && o.GetStartOffset() == o.GetOffset()+1 && !HasLost(o) && !o.GetUnsubscribed()
 		})

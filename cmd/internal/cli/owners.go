@@ -31,7 +31,7 @@ func (f OwnerFlag) WarnOfBroker(nouns, reason string) error {
 	}
 	err := fmt.Errorf("the list of the broker's %s may be incomplete: %s", nouns, reason)
 	if f.WantsKcoord() {
-		_, err = fmt.Fprintf(os.Stderr, "Warning: %s\n", table.Plain(err.Error()))
+		_, err = fmt.Fprintf(os.Stderr, "Warning: %s\n", Advice(table.Plain(err.Error())))
 	}
 	return err
 }

@@ -50,5 +50,5 @@ func (b *ProgressBar) Clear() {
 // PrintAbove replaces the bar with a line on stderr. The next call of Draw shows the bar again, below that line.
 func (b *ProgressBar) PrintAbove(format string, args ...any) {
 	b.Clear()
-	fmt.Fprintf(os.Stderr, format+"\n", args...)
+	Warnf(format, args...)
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"os"
 	"strings"
 
@@ -72,7 +71,7 @@ func (f *ServerFlags) load(sources config.Sources, more []config.Setting) (confi
 // PrintWarnings shows warnings about settings on stderr.
 func PrintWarnings(warnings []string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(os.Stderr, "kcoord: warning:", table.Plain(warning))
+		Warnf("kcoord: warning: %s", table.Plain(warning))
 	}
 }
 

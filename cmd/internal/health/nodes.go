@@ -53,8 +53,7 @@ func SilentObserver(node *adminpb.QuorumMember) string {
 	return fmt.Sprintf("%s: start it, or run kcoord quorum remove %d if it is retired", Silence(node), node.GetNodeId())
 }
 
-// IsCheck reports whether the command that a problem suggests is kcoord check. That command reads the node's settings, so it
-// needs no flags for the admin API.
+// IsCheck reports whether the command that a problem suggests is kcoord check.
 func IsCheck(command string) bool { return strings.HasPrefix(command, "kcoord check") }
 
 // pathProblems returns the faults on the path from clients to kcoord. It lists each fault once, although several nodes may report

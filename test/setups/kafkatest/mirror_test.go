@@ -113,7 +113,7 @@ func TestImportOfLowerOffsets(t *testing.T) {
 		s.commitAtBroker(group, topic, 1000)
 		rig.Check(t, rig.Address(source).Commit(group, topic, 10))
 		refusal, _ := importOf(group)
-		rig.Expect(t, refusal, "first run `kcoord groups take "+group+"`; to lower it, add --overwrite")
+		rig.Expect(t, refusal, "first run `kcoord groups take "+group+" --admin \\S+`; to lower it, add --overwrite")
 	}
 
 	must(s.Admin("groups", "take", kept, "--yes"))

@@ -31,9 +31,9 @@ func formatBlocking(g *adminpb.DescribedGroup) string {
 				line("open since", cli.FormatTime(b.GetStartedMs()))
 			}
 		case b.GetInDoubt():
-			line("transaction", fmt.Sprintf("of producer %d, in doubt (see kcoord txns in-doubt)", b.GetProducerId()))
+			line("transaction", cli.Advice(fmt.Sprintf("of producer %d, in doubt (see kcoord txns in-doubt)", b.GetProducerId())))
 		case b.GetTransactionalId() == "":
-			line("transaction", fmt.Sprintf("of producer %d, unknown to kcoord (see kcoord txns find-hanging)", b.GetProducerId()))
+			line("transaction", cli.Advice(fmt.Sprintf("of producer %d, unknown to kcoord (see kcoord txns find-hanging)", b.GetProducerId())))
 		default:
 			line("transaction", b.GetTransactionalId())
 			client := "no request since kcoord started"

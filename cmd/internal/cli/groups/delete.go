@@ -45,7 +45,7 @@ func (d *deleteCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		if g.GetAtBroker() && g.GetErrorCode() != 0 {
 			offsets = "-"
 		}
-		t.Row(g.GetGroup(), formatState(g), offsets)
+		t.Row(g.GetGroup(), cli.Advice(formatState(g)), offsets)
 	}
 	if err := a.Print(resp, t, ""); err != nil {
 		return err

@@ -131,7 +131,7 @@ func groupError(g *adminpb.DescribedGroup) error {
 }
 
 func describeGroup(a *cli.AdminFlags, g *adminpb.DescribedGroup) error {
-	fmt.Printf("%s: %s\n", table.Plain(g.GetGroup()), formatState(g))
+	fmt.Printf("%s: %s\n", table.Plain(g.GetGroup()), cli.Advice(formatState(g)))
 	if g.GetErrorCode() != 0 {
 		return nil
 	}

@@ -58,18 +58,18 @@ func formatFindings(g *adminpb.DescribedGroup, width int) string {
 		fmt.Fprintf(&text, "\n%s\n", wrap(table.Plain(note), width))
 	}
 	for _, f := range g.GetFindings() {
-		fmt.Fprintf(&text, "\n%s\n  %-12s %s\n", wrap("The group "+table.Plain(f.GetText()), width), "finding", table.Plain(f.GetKind()))
+		fmt.Fprintf(&text, "\n%s\n  %-12s %s\n", wrap("The group "+cli.Advice(table.Plain(f.GetText())), width), "finding", table.Plain(f.GetKind()))
 		if f.SinceMs != nil {
 			fmt.Fprintf(&text, "  %-12s %s\n", "since", cli.FormatTime(f.GetSinceMs()))
 		}
 		if command := f.GetCommand(); command != "" && command != shell.Command("kcoord groups describe %s", g.GetGroup()) {
-			fmt.Fprintf(&text, "  %-12s %s\n", "next", table.Plain(command))
+			fmt.Fprintf(&text, "  %-12s %s\n", "next", cli.Advice(table.Plain(command)))
 		}
 		if f.SkipCommand != nil {
-			fmt.Fprintf(&text, "  %-12s stop the consumers, and run\n  %-12s %s\n", "to skip it", "", table.Plain(f.GetSkipCommand()))
+			fmt.Fprintf(&text, "  %-12s stop the consumers, and run\n  %-12s %s\n", "to skip it", "", cli.Advice(table.Plain(f.GetSkipCommand())))
 		}
 		if f.DismissCommand != nil {
-			fmt.Fprintf(&text, "  %-12s %s\n", "to accept it", table.Plain(f.GetDismissCommand()))
+			fmt.Fprintf(&text, "  %-12s %s\n", "to accept it", cli.Advice(table.Plain(f.GetDismissCommand())))
 		}
 	}
 	return text.String()
@@ -81,7 +81,7 @@ func formatUnassigned(g *adminpb.DescribedGroup, width int) string {
 	for _, u := range cli.UnassignedOf(g) {
 		fmt.Fprintf(&text, "\n%s\n", wrap(table.Plain(u.Text), width))
 		if u.Command != "" {
-			fmt.Fprintf(&text, "  %-12s %s\n", "to delete", table.Plain(u.Command))
+			fmt.Fprintf(&text, "  %-12s %s\n", "to delete", cli.Advice(table.Plain(u.Command)))
 		}
 	}
 	return text.String()

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,10 +93,10 @@ func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroups
 // come back if kcoord were removed.
 func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	if deleted := resp.GetDeletedGroups(); len(deleted) > 0 {
-		fmt.Fprintf(os.Stderr, "Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'\n",
+		cli.Warnf("Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'",
 			table.Count(int64(len(deleted)), "deleted group"), deleted[0])
 	} else if reason := resp.GetBrokerUnknown(); reason != "" {
-		fmt.Fprintf(os.Stderr, "Warning: the broker may still have copies of deleted groups. Repeat this command when it answers: %s\n", table.Plain(reason))
+		cli.Warnf("Warning: the broker may still have copies of deleted groups. Repeat this command when it answers: %s", table.Plain(reason))
 	}
 }
 
@@ -118,11 +117,11 @@ func printGroups(a *cli.AdminFlags, resp *adminpb.ListGroupsResponse, empty stri
 	}
 	cli.WarnOfLag(all)
 	if slices.ContainsFunc(all, hasUnassigned) {
-		fmt.Fprintln(os.Stderr, "UNASSIGNED counts the records that wait in partitions that no member has. kcoord groups describe shows them.")
+		cli.Warnf("UNASSIGNED counts the records that wait in partitions that no member has. kcoord groups describe shows them.")
 	}
 	printMirrorProblems(all)
 	if age := time.Duration(resp.GetLagAgeMs()) * time.Millisecond; age >= noticeableAge {
-		fmt.Fprintf(os.Stderr, "The lag is %s old. kcoord groups describe shows the current lag of a group.\n", age.Round(time.Second))
+		cli.Warnf("The lag is %s old. kcoord groups describe shows the current lag of a group.", age.Round(time.Second))
 	}
 	return nil
 }
@@ -205,9 +204,9 @@ func printMirrorProblems(groups []*adminpb.ListedGroup) {
 	groups = slices.DeleteFunc(slices.Clone(groups), func(g *adminpb.ListedGroup) bool { return g.GetMirrorProblem() == "" })
 	slices.SortStableFunc(groups, func(a, b *adminpb.ListedGroup) int { return cmp.Compare(b.GetBypass(), a.GetBypass()) })
 	for _, g := range groups[:min(len(groups), most)] {
-		fmt.Fprintf(os.Stderr, "Warning: group %q is not mirrored: %s\n", g.GetGroup(), table.Plain(g.GetMirrorProblem()))
+		cli.Warnf("Warning: group %q is not mirrored: %s", g.GetGroup(), table.Plain(g.GetMirrorProblem()))
 	}
 	if more := len(groups) - most; more > 0 {
-		fmt.Fprintf(os.Stderr, "Warning: -o json shows the problems of %s.\n", table.Count(int64(more), "more group"))
+		cli.Warnf("Warning: -o json shows the problems of %s.", table.Count(int64(more), "more group"))
 	}
 }

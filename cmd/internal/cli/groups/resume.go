@@ -40,7 +40,7 @@ func (r *resumeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 	t := table.New("GROUP", "BYPASS")
 	for _, g := range resp.GetGroups() {
-		t.Row(g.GetGroup(), g.GetMirrorProblem())
+		t.Row(g.GetGroup(), cli.Advice(g.GetMirrorProblem()))
 	}
 	if err := a.Print(resp, t, "None of these groups is bypassed."); err != nil || t.Len() == 0 {
 		return err

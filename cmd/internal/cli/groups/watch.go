@@ -205,7 +205,7 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	switch r := g.GetRebalance(); {
 	case before == nil:
 		c.stuck(now) // mark the stuck members as reported, but drop the returned text, because formatDetails names them below
-		return fmt.Sprintf("%s  %s: %s\n%s", cli.FormatTime(now.UnixMilli()), table.Plain(g.GetGroup()), formatState(g), formatDetails(g, now))
+		return fmt.Sprintf("%s  %s: %s\n%s", cli.FormatTime(now.UnixMilli()), table.Plain(g.GetGroup()), cli.Advice(formatState(g)), formatDetails(g, now))
 	case isRunning(r) && isRunning(before.GetRebalance()) && !proto.Equal(r, before.GetRebalance()):
 		interrupted := before.GetRebalance()
 		return fmt.Sprintf("%s  interrupted after %s: %s\n", cli.FormatTime(r.GetBeganMs()),
@@ -220,7 +220,7 @@ func (c *groupChanges) next(g *adminpb.DescribedGroup, now time.Time) string {
 	if changes == "" && formatState(settled) == formatState(g) {
 		return ""
 	}
-	return fmt.Sprintf("%s  %s\n%s", cli.FormatTime(now.UnixMilli()), formatState(g), changes)
+	return fmt.Sprintf("%s  %s\n%s", cli.FormatTime(now.UnixMilli()), cli.Advice(formatState(g)), changes)
 }
 
 // isSameRebalance reports whether two descriptions of a group show the same finished rebalance. It allows the start times to

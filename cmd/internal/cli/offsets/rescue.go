@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -134,7 +133,7 @@ func (r *rescue) printSource(a *cli.AdminFlags, count int) error {
 	}
 	if a.IsData() {
 		for _, note := range notes {
-			fmt.Fprintln(os.Stderr, note)
+			cli.Warnf("%s", note)
 		}
 		return nil
 	}

@@ -246,7 +246,7 @@ func (r *resetCommand) export(ctx context.Context, a *cli.AdminFlags, plans []*a
 		return err
 	}
 	return cli.ApplyPlans(ctx, a, plans, func(note string) error {
-		_, err := fmt.Fprintln(os.Stderr, note)
+		_, err := fmt.Fprintln(os.Stderr, cli.Advice(note))
 		return err
 	})
 }

@@ -9,7 +9,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli"
-	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/internal/text/shell"
 	"github.com/kcoord/kcoord/internal/text/table"
 )
@@ -32,8 +31,7 @@ const (
 // screen formats a report for people.
 type screen struct {
 	style  table.Style
-	isWide bool   // nothing is cut or left out
-	flags  string // the connection flags that the user must add to the printed commands
+	isWide bool // nothing is cut or left out
 }
 
 func (s screen) width() int { return max(cmp.Or(s.style.Width, defaultWidth), minWidth) }
@@ -47,22 +45,18 @@ func (s screen) format(r *report) string {
 	if slices.ContainsFunc(r.Attention, func(p problem) bool { return p.DismissCommand != "" }) {
 		notes = append(notes, "To accept a group's changed offsets instead: kcoord groups dismiss GROUP")
 	}
-	if s.flags != "" {
-		notes = append(notes, "Add to these commands: "+s.flags)
-		if slices.ContainsFunc(r.Attention, func(p problem) bool { return health.IsCheck(p.Command) }) {
-			notes = append(notes, "kcoord check already has all its flags.")
-		}
-	}
 	attention := s.attentionLines(r, maxHeight-s.height(top)-s.height(notes))
-	return strings.Join(slices.Concat(top, attention, notes), "\n") + "\n"
+	return cli.Advice(strings.Join(slices.Concat(top, attention, notes), "\n")) + "\n"
 }
 
 func (s screen) summaryLines(r *report) (lines []string) {
 	for _, row := range r.summary() {
 		line := fmt.Sprintf("%-9s %s", row.label, table.Plain(row.text))
+		withCommand := fmt.Sprintf("%-51s  %s", line, row.command)
+		isCrowded := !s.isWide && s.height([]string{withCommand}) > 1 && cli.Advice(row.command) != row.command // long flags must not push the problems off the screen
 		switch {
-		case row.command != "":
-			lines = append(lines, fmt.Sprintf("%-51s  %s", line, row.command))
+		case row.command != "" && !isCrowded:
+			lines = append(lines, withCommand)
 		case s.isWide:
 			lines = append(lines, line)
 		default:
@@ -113,7 +107,7 @@ func (s screen) attentionLines(r *report, room int) []string {
 		return slices.Concat(heading, lines, leftOut(r, shown))
 	}
 	lines := list(len(r.Attention), s.wholeProblem)
-	for shown := min(len(r.Attention), maxHeight); shown >= 0 && !s.isWide && s.height(lines) > room; shown-- {
+	for shown := min(len(r.Attention), maxHeight); shown > 0 && !s.isWide && s.height(lines) > room; shown-- {
 		lines = list(shown, s.shortenedProblem)
 	}
 	return lines
@@ -175,7 +169,7 @@ func (s screen) wrap(text string) []string {
 // height returns how many rows the lines take in the terminal, which wraps long lines.
 func (s screen) height(lines []string) (n int) {
 	for _, line := range lines {
-		n += 1 + max(utf8.RuneCountInString(line)-1, 0)/s.width()
+		n += 1 + max(utf8.RuneCountInString(cli.Advice(line))-1, 0)/s.width()
 	}
 	return n
 }

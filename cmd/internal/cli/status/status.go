@@ -30,7 +30,7 @@ func (c *Command) Run(ctx context.Context) error {
 			return err
 		}
 		r := newReport(status)
-		s := screen{style: cli.OutputStyle(c.Output), isWide: c.Output == "wide", flags: c.ConnectionFlags()}
+		s := screen{style: cli.OutputStyle(c.Output), isWide: c.Output == "wide"}
 		if err := cli.PrintResult(os.Stdout, c.Output, r, s.format(r)); err != nil {
 			return err
 		}

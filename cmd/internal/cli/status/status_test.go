@@ -18,6 +18,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/health"
 )
 
@@ -169,12 +170,14 @@ func surveyOf(name, text string) string {
 }
 
 func TestFitsOneScreen(t *testing.T) {
+	cli.AdminOf(config.Config{Admin: "a:1"}) // the commands get this address
+	defer cli.AdminOf(config.Config{Admin: cli.DefaultAdmin})
 	long := strings.Repeat("many words ", 150)
 	for _, name := range []string{"billing", "odd\n\x1b[31m", long} {
 		for _, text := range []string{"is stuck.", long} {
 			for _, reason := range []string{"", long} {
 				r := healthyServer().with("SurveyGroups", surveyOf(name, text)).with("ListTransactions", fmt.Sprintf("broker_unknown: %q", reason)).report(t)
-				got := screen{flags: "--admin a:1"}.format(r)
+				got := screen{}.format(r)
 				lines := 0
 				for line := range strings.Lines(got) {
 					lines += 1 + (len([]rune(line))-2)/80

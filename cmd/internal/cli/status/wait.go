@@ -101,7 +101,7 @@ func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
 		if text := textOf(obstacle); text != latest {
 			latest, repeats = text, 0
 			if obstacle != nil {
-				_, _ = fmt.Fprintf(w.progress, "Waiting: %s.\n", text)
+				_, _ = fmt.Fprintf(w.progress, "Waiting: %s.\n", cli.Advice(text))
 			}
 		}
 		// End the wait only after the same result in steadyRounds rounds. That also applies to a user error, such as a wrong

@@ -121,7 +121,7 @@ func printTxnPlan(a *cli.AdminFlags, plan *adminpb.AbortPlan, action string) err
 	}
 	fmt.Printf("Effect of the %s: %s.\n", action, table.Plain(plan.GetNote()))
 	if plan.GetAdvice() != "" {
-		fmt.Println(sentenceLines(plan.GetAdvice()))
+		fmt.Println(cli.Advice(sentenceLines(plan.GetAdvice())))
 	}
 	return nil
 }

@@ -118,7 +118,7 @@ func describeTransaction(a *cli.AdminFlags, x *adminpb.DescribedTransaction) err
 		line("timeout", (time.Duration(x.GetTimeoutMs()) * time.Millisecond).String())
 	}
 	line("groups", strings.Join(x.GetGroups(), ", "))
-	line("waits for", x.GetPending())
+	line("waits for", cli.Advice(x.GetPending()))
 	line("move", formatWaitingMove(x))
 	if x.GetBypass() != "" {
 		line("bypassed", x.GetBypass()+". kcoord cannot fence it: stop it, or point it at kcoord")
@@ -138,7 +138,7 @@ func formatWaitingMove(x *adminpb.DescribedTransaction) string {
 	case x.GetWaitingFor() == "":
 		return ""
 	case x.GetMoveProblem() != "":
-		return fmt.Sprintf("to %s, waiting after a failed attempt: %s", x.GetWaitingFor(), x.GetMoveProblem())
+		return fmt.Sprintf("to %s, waiting after a failed attempt: %s", x.GetWaitingFor(), cli.Advice(x.GetMoveProblem()))
 	}
 	return fmt.Sprintf("to %s, waiting until its producer starts again, or ends a transaction of version 2", x.GetWaitingFor())
 }

@@ -150,7 +150,7 @@ func printExplanation(ctx context.Context, a *cli.AdminFlags, api cli.API, resp 
 		fmt.Println("No events are known.")
 	}
 	for _, ev := range resp.GetEvents() {
-		fmt.Printf("%s  %s\n  %s\n", cli.FormatTime(ev.GetAtMs()), ev.GetRule(), table.Plain(ev.GetWords()))
+		fmt.Printf("%s  %s\n  %s\n", cli.FormatTime(ev.GetAtMs()), ev.GetRule(), cli.Advice(table.Plain(ev.GetWords())))
 		if side := otherSide(ev); side != "" {
 			fmt.Printf("  %s\n", table.Plain(side))
 		}

@@ -49,7 +49,7 @@ func printHanging(a *cli.AdminFlags, resp *adminpb.FindHangingResponse) error {
 	if err := a.Print(resp, t, empty); err != nil || a.IsData() {
 		return cli.JoinErrors([]error{err, incomplete})
 	}
-	fmt.Print(hangingAdvice(resp.GetHanging()))
+	fmt.Print(cli.Advice(hangingAdvice(resp.GetHanging())))
 	return incomplete
 }
 

@@ -32,7 +32,7 @@ func (inDoubtCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		return err
 	}
 	if all := resp.GetTransactions(); len(all) > 0 && !a.IsData() {
-		fmt.Print(doubtSteps)
+		fmt.Print(cli.Advice(doubtSteps))
 		for _, p := range all {
 			if p.GetMayBeCommit() {
 				fmt.Printf("Step 2 leaves out producer id %d, because %s.\n", p.GetProducerId(), mayBeCommit)
@@ -70,7 +70,7 @@ func describeDoubts(ctx context.Context, api cli.API, doubts []*adminpb.AbortPla
 		if p.GetMayBeCommit() {
 			fmt.Println("A part of it may already be committed or aborted.")
 		}
-		fmt.Printf(doubtDecision, p.GetProducerId())
+		fmt.Print(cli.Advice(fmt.Sprintf(doubtDecision, p.GetProducerId())))
 	}
 }
 

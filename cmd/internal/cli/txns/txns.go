@@ -101,7 +101,7 @@ func warnOfFailedMoves(all []*adminpb.ListedTransaction) error {
 			continue
 		}
 		isPrinted[x.GetMoveProblem()] = true
-		if _, err := fmt.Fprintf(os.Stderr, "Warning: transactional id %q could not move: %s\n", x.GetTransactionalId(), table.Plain(x.GetMoveProblem())); err != nil {
+		if _, err := fmt.Fprintf(os.Stderr, "Warning: transactional id %q could not move: %s\n", x.GetTransactionalId(), cli.Advice(table.Plain(x.GetMoveProblem()))); err != nil {
 			return err
 		}
 	}

@@ -129,7 +129,7 @@ func (d *downgradeToCommand) printDowngradePlan(plan *adminpb.DowngradePlan) err
 		text += "To see the records, add -o wide.\n"
 	}
 	for line := range strings.Lines(text) {
-		if _, err := fmt.Println(cli.WrapIndented(strings.TrimSuffix(line, "\n"), width)); err != nil {
+		if _, err := fmt.Println(cli.Advice(cli.WrapIndented(strings.TrimSuffix(line, "\n"), width))); err != nil {
 			return err
 		}
 	}
@@ -199,14 +199,14 @@ func (d *downgradeToCommand) printOutcome(r *adminpb.Rewrite, plan *adminpb.Down
 		return d.PrintData(r)
 	}
 	fmt.Printf("Downgraded to %s: %s rewritten, %d deleted.\n", r.GetTo(), table.Count(r.GetRewritten(), "record"), r.GetDeleted())
-	return errors.Join(printLost(r), d.PrintNote(undoOfDowngrade(r, plan, d.ConnectionFlags())))
+	return errors.Join(printLost(r), d.PrintNote(undoOfDowngrade(r, plan)))
 }
 
 // undoOfDowngrade tells the user how to undo a finished downgrade. The advice depends on whether the downgrade lost data. r
 // reports the losses in the records that the downgrade rewrote, but it misses a record that a client replaced first. So the
 // losses that the plan predicted count too.
-func undoOfDowngrade(r *adminpb.Rewrite, plan *adminpb.DowngradePlan, flags string) string {
-	upgrade := "To undo the downgrade, leave kcoord running and run\n  " + strings.TrimSpace(shell.Command("kcoord upgrade --to %s", r.GetFrom())+" "+flags)
+func undoOfDowngrade(r *adminpb.Rewrite, plan *adminpb.DowngradePlan) string {
+	upgrade := "To undo the downgrade, leave kcoord running and run\n  " + shell.Command("kcoord upgrade --to %s", r.GetFrom())
 	if len(r.GetLost())+len(plan.GetLosses()) == 0 || r.GetCheckpoint() == "" {
 		return upgrade
 	}

@@ -50,7 +50,7 @@ func (d *downgradeStatusCommand) Run(ctx context.Context) error {
 		}
 		err = printLost(r)
 		if !r.GetUnderWay() && r.GetFrom() != r.GetTo() && r.GetTo() == resp.GetMetadataVersion() {
-			fmt.Println(undoOfDowngrade(r, nil, d.ConnectionFlags()))
+			fmt.Println(cli.Advice(undoOfDowngrade(r, nil)))
 		}
 		return err
 	})
@@ -61,7 +61,7 @@ func printClusterFeatures(c *adminpb.ClusterFeatures) {
 		fmt.Print("The levels above are those of kcoord's own records.\n\n")
 	}
 	for _, low := range c.GetTooLow() {
-		fmt.Println(cli.WrapText(table.Plain(low.GetText()), 80))
+		fmt.Println(cli.Advice(cli.WrapText(table.Plain(low.GetText()), 80)))
 		if low.GetCommand() != "" {
 			fmt.Println("  " + table.Plain(low.GetCommand()))
 		}

@@ -104,7 +104,7 @@ func formatSeries(s *adminpb.EventSeries) string {
 		details = append(details, "partitions: "+table.Plain(formatPartitions(e.GetChanges())))
 	}
 	if s.UndoCommand != nil {
-		details = append(details, "to undo: "+table.Plain(s.GetUndoCommand()))
+		details = append(details, "to undo: "+cli.Advice(table.Plain(s.GetUndoCommand())))
 	}
 	headline := fmt.Sprintf("%s  %s  %s", cli.FormatTime(e.GetAtMs()), table.Plain(subject), what)
 	return strings.Join(append([]string{headline}, details...), "\n  ") + "\n"

@@ -118,7 +118,7 @@ func warnIfOff(isOff bool) error {
 
 func warn(texts ...string) error {
 	for _, text := range texts {
-		if _, err := fmt.Fprintf(os.Stderr, "Warning: %s.\n", table.Plain(text)); err != nil {
+		if _, err := fmt.Fprintf(os.Stderr, "Warning: %s.\n", cli.Advice(table.Plain(text))); err != nil {
 			return err
 		}
 	}

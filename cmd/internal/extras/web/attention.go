@@ -56,12 +56,9 @@ func fold(all []finding) []finding {
 }
 
 func (n *nowView) problem(p *adminpb.Problem) finding {
-	f := finding{Key: short(p.GetKind()) + " " + short(p.GetTransactionalId()), Tone: "warn", Text: text(p.GetText()), Command: p.GetCommand()}
+	f := finding{Key: short(p.GetKind()) + " " + short(p.GetTransactionalId()), Tone: "warn", Text: n.Advice(text(p.GetText())), Command: n.Advice(p.GetCommand())}
 	if p.GetSevere() {
 		f.Tone = "bad"
-	}
-	if strings.HasPrefix(f.Command, "kcoord ") && !health.IsCheck(f.Command) {
-		f.Command += n.adminFlags
 	}
 	return f
 }
@@ -71,7 +68,7 @@ func (n *nowView) problem(p *adminpb.Problem) finding {
 func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 	f, id := n.problem(p), p.GetTransactionalId()
 	if rest, ok := strings.CutPrefix(p.GetText(), "Transaction "+health.ShortName(id)+" "); ok {
-		f.Noun, f.Name, f.Link, f.Text = "Transaction", id, txnLink(id), text(rest)
+		f.Noun, f.Name, f.Link, f.Text = "Transaction", id, txnLink(id), n.Advice(text(rest))
 	}
 	return f
 }
@@ -79,11 +76,9 @@ func (n *nowView) txnProblem(p *adminpb.Problem) finding {
 // sharedAccident returns the finding about a command that has changed the offsets of several groups by accident.
 func (n *nowView) sharedAccident(a *adminpb.SharedAccident) finding {
 	f := finding{
-		Key: fmt.Sprint("accident ", a.GetSinceMs()), Tone: "warn", Text: text(a.GetText()), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
-		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: text(a.GetCommand()) + n.adminFlags,
-	}
-	if a.DismissCommand != nil {
-		f.DismissCommand = text(a.GetDismissCommand()) + n.adminFlags
+		Key: fmt.Sprint("accident ", a.GetSinceMs()), Tone: "warn", Text: n.Advice(text(a.GetText())), Since: new(n.Time(a.GetSinceMs())), Age: n.Ago(a.GetSinceMs()),
+		Groups: a.GetGroups(), Unnamed: int(a.GetGroupCount()) - len(a.GetGroups()), Command: n.Advice(text(a.GetCommand())),
+		DismissCommand: n.Advice(text(a.GetDismissCommand())),
 	}
 	if f.isUndo() {
 		f.Note = "Stop the consumers of these groups before you run this command. It shows its plan and asks first."
@@ -117,7 +112,7 @@ func (n *nowView) leftOut(format, noun string, total int, shown []finding) []fin
 
 func (n *nowView) unknownParts() (all []finding) {
 	for _, u := range n.Status.GetUnknown() {
-		all = append(all, finding{Key: "unknown", Tone: "warn", Text: sentence(fmt.Sprintf("Unknown (%s): %s", strings.Join(u.GetParts(), ", "), u.GetReason()))})
+		all = append(all, finding{Key: "unknown", Tone: "warn", Text: sentence(fmt.Sprintf("Unknown (%s): %s", strings.Join(u.GetParts(), ", "), n.Advice(u.GetReason())))})
 	}
 	return all
 }

@@ -73,7 +73,7 @@ func (f *feedView) Undo(s *adminpb.EventSeries) string {
 	if s.UndoCommand == nil {
 		return ""
 	}
-	return table.Plain(s.GetUndoCommand()) + f.adminFlags
+	return f.Advice(table.Plain(s.GetUndoCommand()))
 }
 
 // Link returns a link to a group's page that keeps the feed's time range.

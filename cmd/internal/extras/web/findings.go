@@ -28,19 +28,11 @@ type finding struct {
 
 // groupFinding converts a finding of the admin API. The page does not judge groups itself.
 func (v *view) groupFinding(id string, f *adminpb.Finding) finding {
-	shown := finding{Tone: findingTone(f), Noun: "Group", Name: id, Link: groupLink(id), Text: text(f.GetText()), Command: table.Plain(f.GetCommand())}
+	shown := finding{Tone: findingTone(f), Noun: "Group", Name: id, Link: groupLink(id), Text: v.Advice(text(f.GetText())), Command: v.Advice(table.Plain(f.GetCommand()))}
+	shown.SkipCommand, shown.DismissCommand = v.Advice(table.Plain(f.GetSkipCommand())), v.Advice(table.Plain(f.GetDismissCommand()))
 	shown.Key = short(f.GetKind()) + " " + shown.Link
 	if f.SinceMs != nil {
 		shown.Since, shown.Age = new(v.Time(f.GetSinceMs())), v.Ago(f.GetSinceMs())
-	}
-	if strings.HasPrefix(shown.Command, "kcoord ") {
-		shown.Command += v.adminFlags
-	}
-	if f.SkipCommand != nil {
-		shown.SkipCommand = table.Plain(f.GetSkipCommand()) + v.adminFlags
-	}
-	if f.DismissCommand != nil {
-		shown.DismissCommand = table.Plain(f.GetDismissCommand()) + v.adminFlags
 	}
 	return shown
 }

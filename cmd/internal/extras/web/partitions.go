@@ -133,9 +133,7 @@ func sortPartitions(rows []partition, order string) {
 func (g *groupView) Unassigned() []cli.Unassigned {
 	all := cli.UnassignedOf(g.Group)
 	for i := range all {
-		if all[i].Command != "" {
-			all[i].Command += g.adminFlags
-		}
+		all[i].Command = g.Advice(all[i].Command)
 	}
 	return all[:min(len(all), topicsPerPage)]
 }

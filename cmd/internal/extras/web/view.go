@@ -139,7 +139,7 @@ func (v *view) fail(part string, err error) {
 func (v *view) Failures() (sentences []string) {
 	for _, reason := range slices.Sorted(maps.Keys(v.failures)) {
 		parts := slices.Compact(slices.Sorted(slices.Values(v.failures[reason])))
-		sentences = append(sentences, fmt.Sprintf("Cannot show %s: %s.", enumerate(parts), reason))
+		sentences = append(sentences, fmt.Sprintf("Cannot show %s: %s.", enumerate(parts), v.Advice(reason)))
 	}
 	return sentences
 }
@@ -168,10 +168,13 @@ func (v *view) With(pairs ...any) string {
 // Ago formats how long ago a time was, such as "3 min". The time is in Unix milliseconds.
 func (v *view) Ago(ms int64) string { return duration(max(v.Now.Sub(time.UnixMilli(ms)), 0)) }
 
-// Command formats a shell command like shell.Command, and appends the flags that connect it to this kcoord's admin API.
+// Command formats a shell command like shell.Command, with the flags that connect it to this kcoord's admin API.
 func (v *view) Command(format string, values ...any) string {
-	return shell.Command(format, values...) + v.adminFlags
+	return v.Advice(shell.Command(format, values...))
 }
+
+// Advice adds the flags that connect a command to this kcoord to each command in a text.
+func (v *view) Advice(text string) string { return cli.AddFlags(text, strings.TrimSpace(v.adminFlags)) }
 
 // flagsFor returns the value of view.adminFlags. With TLS, the flags include the fingerprint of kcoord's certificate, because the
 // page cannot know the path of the visitor's CA file.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/server/httpaccess"
 )
 
 // inBubble runs a test with fake time, which begins at midnight.
@@ -244,18 +246,23 @@ func fill(m protoreflect.Message, hostile string) proto.Message {
 	return m.Interface()
 }
 
-func TestNamesStayText(t *testing.T) {
-	const hostile = "<x-tag a='\"\u202e\x1b\x00>"
-	h := newHarness(t, onLoopback)
+// fillAnswers makes each string in the answers equal to text.
+func (h *harness) fillAnswers(text string) {
 	for _, resp := range []proto.Message{
 		&pb.SurveyGroupsResponse{}, &pb.ListDeletedGroupsResponse{}, &pb.ListOpenTransactionsResponse{}, &pb.ListQuarantinedResponse{},
 		&pb.ListQuarantinedTransactionsResponse{}, &pb.DescribeVersionsResponse{}, &pb.DescribeQuorumResponse{}, &pb.DescribeGroupsResponse{},
-		&pb.ListEventsResponse{},
+		&pb.ListEventsResponse{}, &pb.ListInDoubtResponse{},
 		&pb.ListGroupLagResponse{}, &pb.ListGroupEventsResponse{}, &pb.ListFencesResponse{}, &pb.ExplainTransactionResponse{}, &pb.PlanDowngradeResponse{},
 		&pb.PlanRestoreResponse{}, &pb.ListMemberChecksResponse{},
 	} {
-		h.answers[strings.TrimSuffix(string(proto.MessageName(resp).Name()), "Response")] = with(fill(resp.ProtoReflect(), hostile))
+		h.answers[strings.TrimSuffix(string(proto.MessageName(resp).Name()), "Response")] = with(fill(resp.ProtoReflect(), text))
 	}
+}
+
+func TestNamesStayText(t *testing.T) {
+	const hostile = "<x-tag a='\"\u202e\x1b\x00>"
+	h := newHarness(t, onLoopback)
+	h.fillAnswers(hostile)
 	h.answers["ListRecords"] = listed(storedOffset(t, 0, hostile+"\xff"), &pb.StoredRecord{Key: []byte(hostile), Value: []byte(hostile)})
 	name := url.QueryEscape(hostile + "\xff")
 	for _, path := range []string{"/", "/?q=" + name, "/events?q=" + name, "/group?id=" + name, "/group?partition=1&topic=" + name, "/transactions", "/transactions?id=" + name, "/versions?to=3.0", "/versions?to=" + name, "/records?group=" + name, "/records?transactional-id=" + name} {
@@ -268,6 +275,45 @@ func TestNamesStayText(t *testing.T) {
 		}
 		if r.status >= 500 || strings.Contains(r.html, "data-incomplete") || !strings.Contains(r.html, "&lt;x-tag") {
 			t.Errorf("%s: status %d: %s", path, r.status, r.text())
+		}
+	}
+}
+
+// TestAdviceReachesThisKcoord puts a command into each text that the server writes.
+func TestAdviceReachesThisKcoord(t *testing.T) {
+	const advice = "see kcoord quorum describe"
+	h := newHarness(t, httpaccess.Access{Address: netip.MustParseAddrPort("127.0.0.1:7"), Host: "127.0.0.1"})
+	h.health = advice
+	h.fillAnswers("name")
+	for _, answer := range h.answers {
+		if resp, err := answer(t.Context(), nil); err == nil {
+			setProse(resp.ProtoReflect(), advice)
+		}
+	}
+	command := regexp.MustCompile(`kcoord (groups|offsets|txns|quorum|upgrade) .*?(Copy|$|\. )`)
+	for _, path := range []string{"/?wait", "/events?wait", "/group?wait&id=name", "/transactions?wait", "/transactions?wait&id=name", "/versions?wait"} {
+		for _, shown := range command.FindAllString(h.get(path).text(), -1) {
+			if !strings.Contains(shown, "--admin 127.") {
+				t.Errorf("%s shows %q", path, shown)
+			}
+		}
+	}
+}
+
+// setProse sets the fields of a filled message that hold the server's own words.
+func setProse(m protoreflect.Message, text string) {
+	isProse := regexp.MustCompile(`^(text|words|pending|error|note|problem|incomplete|warnings|next_step|sampled|.*unknown)$`).MatchString
+	for f, v := range m.Range {
+		switch {
+		case f.Kind() == protoreflect.MessageKind && f.IsList():
+			setProse(v.List().Get(0).Message(), text)
+		case f.Kind() == protoreflect.MessageKind:
+			setProse(v.Message(), text)
+		case f.Kind() != protoreflect.StringKind || !isProse(string(f.Name())):
+		case f.IsList():
+			v.List().Set(0, protoreflect.ValueOf(text))
+		default:
+			m.Set(f, protoreflect.ValueOf(text))
 		}
 	}
 }
