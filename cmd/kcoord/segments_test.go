@@ -267,7 +267,7 @@ type rollbackReport struct {
 func reportOf(t *testing.T, s *segmentSet, release string) rollbackReport {
 	out, code := output(t, "downgrade", "--to", release, "--source", s.folder, "-o", "json")
 	r := decodeAll[rollbackReport](t, out)[0]
-	if code != 3*min(len(r.Losses), 1) {
+	if code != 3 { // the verdict for a folder is at best unknown
 		t.Fatalf("exit code %d with the losses %v", code, r.Losses)
 	}
 	return r

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/kcoord/kcoord/api/admin"
 	"github.com/kcoord/kcoord/internal/text/table"
@@ -34,6 +35,15 @@ func (f OwnerFlag) WarnOfBroker(nouns, reason string) error {
 		_, err = fmt.Fprintf(os.Stderr, "Warning: %s\n", Advice(table.Plain(err.Error())))
 	}
 	return err
+}
+
+// FailEmptyList returns the error for a list that is empty, but may lack some of the broker's groups or transactional ids. Such a
+// list does not show that there are none. Programs still get the response.
+func (a *AdminFlags) FailEmptyList(resp proto.Message, nouns, reason string) (err error) {
+	if a.IsData() {
+		err = a.PrintData(resp)
+	}
+	return cmp.Or(err, fmt.Errorf("the broker's %s are unknown: %s", nouns, reason))
 }
 
 // IsHidden reports whether a list is incomplete only because kcoord's account may not describe some transactional ids.

@@ -5,6 +5,7 @@ package kafkatest
 import (
 	"cmp"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -42,8 +43,8 @@ func TestRollbackReportReadsFollowers(t *testing.T) {
 		tombstone := &kgo.Record{Topic: "__consumer_offsets", Partition: int32(coordinator.ShardOf(group, 2)), Key: []byte("\x00\x02\x00\x05other")}
 		rig.Check(t, writer.ProduceSync(ctx, tombstone).FirstErr())
 		// The report of the folder may fail while the cleaner replaces a segment.
-		_, err := rig.Run(t, "downgrade", "--to", "3.4.0", "--source", leader.Settings["log.dirs"])
-		return err == nil
+		out, _ := rig.Run(t, "downgrade", "--to", "3.4.0", "--source", leader.Settings["log.dirs"])
+		return strings.Contains(out, "The records that were checked would lose nothing.")
 	})
 
 	gateway := rig.StartAlone(leader).Nodes[0]
@@ -54,6 +55,6 @@ func TestRollbackReportReadsFollowers(t *testing.T) {
 	}
 
 	follower.Stop()
-	out := outputOf(t)(rig.Run(t, "downgrade", "--to", "4.4", "--source", string(leader.Direct)))
+	out, _ := rig.Run(t, "downgrade", "--to", "4.4", "--source", string(leader.Direct))
 	rig.Expect(t, out, `Cannot tell .*: cannot read all followers of __consumer_offsets, partitions 0[,-]1`)
 }

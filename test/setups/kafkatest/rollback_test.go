@@ -53,7 +53,7 @@ type rollbackReport struct {
 	Damaged, Fatal []any
 }
 
-// checkRollback returns the report for a release. The exit code must be 3 if the rollback is impossible or has losses, and 0 otherwise.
+// checkRollback returns the report for a release. The exit code must be 0 if the rollback is safe, and 3 otherwise.
 func checkRollback(t *testing.T, release string, sources ...string) (r rollbackReport) {
 	t.Helper()
 	args := []string{"downgrade", "--to", release, "-o", "json"}
@@ -65,7 +65,7 @@ func checkRollback(t *testing.T, release string, sources ...string) (r rollbackR
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	jsonErr, code := json.Unmarshal(out, &r), 0
-	if len(r.Losses) > 0 || r.Verdict == "impossible" {
+	if len(r.Losses) > 0 || r.Verdict != "safe" {
 		code = 3
 	}
 	if jsonErr != nil || cmd.ProcessState.ExitCode() != code {

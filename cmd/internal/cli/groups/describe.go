@@ -86,8 +86,8 @@ func (d *describeCommand) describe(ctx context.Context, api cli.API) (*adminpb.D
 		if err != nil {
 			return nil, err
 		}
-		if err := checkWatchedList(ctx, api, listed); err != nil {
-			return nil, err
+		if reason := listed.GetBrokerUnknown(); reason != "" && len(listed.GetGroups())+len(listed.GetBrokerGroups()) == 0 {
+			return nil, fmt.Errorf("the broker's groups are unknown: %s", reason)
 		}
 		if err := (cli.OwnerFlag{}).WarnOfBroker("groups", listed.GetBrokerUnknown()); err != nil {
 			return nil, err

@@ -55,10 +55,8 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 			empty = "no listed group has a finding"
 			resp.Groups, resp.BrokerGroups = slices.DeleteFunc(resp.Groups, hasNoFinding), slices.DeleteFunc(resp.BrokerGroups, hasNoFinding)
 		}
-		if l.WantsBroker() {
-			if err := checkWatchedList(ctx, api, resp); err != nil {
-				return err
-			}
+		if reason := resp.GetBrokerUnknown(); reason != "" && len(resp.Groups)+len(resp.BrokerGroups) == 0 {
+			return a.FailEmptyList(resp, "groups", reason)
 		}
 		if err := printGroups(a, resp, empty); err != nil {
 			return err
@@ -80,23 +78,12 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// checkWatchedList fails if the server runs as `kcoord watch` and could not list any of the broker's groups. Such a server has no
-// groups of its own, so there would be nothing to show.
-func checkWatchedList(ctx context.Context, api cli.API, resp *adminpb.ListGroupsResponse) error {
-	if reason := resp.GetBrokerUnknown(); reason != "" && len(resp.GetBrokerGroups()) == 0 && api.WatchesOnly(ctx) {
-		return fmt.Errorf("the broker's groups are unknown: %s", reason)
-	}
-	return nil
-}
-
 // warnOfCopies warns of groups that kcoord has deleted, but whose offsets still have a copy at the broker. These groups would
 // come back if kcoord were removed.
 func warnOfCopies(resp *adminpb.ListGroupsResponse) {
 	if deleted := resp.GetDeletedGroups(); len(deleted) > 0 {
 		cli.Warnf("Warning: the broker still has a copy of %s, such as %q. Before you remove kcoord, run: kcoord groups give-back '.*'",
 			table.Count(int64(len(deleted)), "deleted group"), deleted[0])
-	} else if reason := resp.GetBrokerUnknown(); reason != "" {
-		cli.Warnf("Warning: the broker may still have copies of deleted groups. Repeat this command when it answers: %s", table.Plain(reason))
 	}
 }
 

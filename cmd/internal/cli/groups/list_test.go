@@ -69,8 +69,12 @@ func TestListNamesTheProblemOfTheWatcher(t *testing.T) {
 func TestWarningOfHiddenGroups(t *testing.T) {
 	const problem = "kcoord's account may not describe some groups"
 	for _, command := range []runner{&listCommand{}, &describeCommand{All: true}} {
-		if stderr, err := runList(t, command, &adminpb.ListGroupsResponse{BrokerUnknown: problem}); err != nil || strings.Count(stderr, problem) != 1 {
+		some := &adminpb.ListGroupsResponse{BrokerUnknown: problem, Groups: []*adminpb.ListedGroup{{Group: "billing"}}}
+		if stderr, err := runList(t, command, some); err != nil || strings.Count(stderr, problem) != 1 {
 			t.Errorf("%T: %q, %v", command, stderr, err)
+		}
+		if _, err := runList(t, command, &adminpb.ListGroupsResponse{BrokerUnknown: problem}); err == nil || !strings.Contains(err.Error(), problem) {
+			t.Errorf("%T: an empty list gives the error %v", command, err)
 		}
 	}
 }

@@ -22,7 +22,7 @@ type Check struct {
 	Output        string
 }
 
-// Run prints the report. It returns a refusal if the rollback is impossible, or would lose something.
+// Run prints the report. It returns a refusal unless the rollback is known to be safe.
 func (c Check) Run(ctx context.Context) error {
 	to, err := mv.ParseTarget(c.To)
 	if err != nil {
@@ -49,6 +49,8 @@ func (c Check) Run(ctx context.Context) error {
 		return cli.Refuse(fmt.Errorf("a rollback to Kafka %s is impossible, as the report explains", to.Release))
 	case rollback.Lossy:
 		return cli.Refuse(fmt.Errorf("a rollback to Kafka %s would lose data, as listed in the report", to.Release))
+	case rollback.Unknown:
+		return cli.Refuse(fmt.Errorf("cannot tell whether a rollback to Kafka %s would work: the report says what was not checked", to.Release))
 	}
 	return nil
 }

@@ -72,23 +72,14 @@ func (l *listCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 		for _, x := range all {
 			t.Row(x.GetTransactionalId(), x.GetState(), strconv.FormatInt(x.GetProducerId(), 10), formatLastUse(x.LastUsedMs), formatOwner(x))
 		}
-		empty, reason, wanted := "no transactions", resp.GetBrokerUnknown(), l.OwnerFlag
+		reason, wanted := resp.GetBrokerUnknown(), l.OwnerFlag
+		if len(all) == 0 && reason != "" {
+			return a.FailEmptyList(resp, "transactional ids", reason)
+		}
 		if cli.IsHidden(reason) { // kcoord's account may not describe some ids. That can be intended, so it is no error even with --owner broker
 			wanted = cli.OwnerFlag{}
 		}
-		if len(all) == 0 && reason != "" {
-			if !wanted.WantsKcoord() || api.WatchesOnly(ctx) { // only the broker's ids were wanted or can exist, and their list is incomplete, so do not report "no transactions"
-				if a.IsData() {
-					err = a.PrintData(resp)
-				}
-				return cmp.Or(err, fmt.Errorf("the list of the broker's transactional ids may be incomplete: %s", reason))
-			}
-			empty = "no transactions at kcoord, and those of the broker are unknown"
-			if !l.WantsKcoord() {
-				empty = "no transactions that kcoord's account may see"
-			}
-		}
-		return cmp.Or(a.Print(resp, t, empty), warnOfFailedMoves(all), warnOfUnknownBypasses(resp), wanted.WarnOfBroker("transactional ids", reason))
+		return cmp.Or(a.Print(resp, t, "no transactions"), warnOfFailedMoves(all), warnOfUnknownBypasses(resp), wanted.WarnOfBroker("transactional ids", reason))
 	})
 }
 
