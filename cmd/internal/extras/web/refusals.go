@@ -43,7 +43,7 @@ func (t *transactionsView) Steps(c *adminpb.MemberCheck) (steps []step) {
 		s := step{Text: strings.TrimSpace(line)}
 		for _, command := range commands {
 			if before, has := strings.CutSuffix(s.Text, " "+command); has {
-				s = step{strings.TrimSuffix(before, ":") + ":", command + t.adminFlags}
+				s = step{strings.TrimSuffix(before, ":") + ":", t.Advice(command)}
 			}
 		}
 		steps = append(steps, s)
@@ -69,7 +69,7 @@ func (g *groupView) NeedsCure() bool { return g.refusedCheck() != nil }
 //
 // The admin API has its own finding for refused commits, but lacks it while the broker is down, and for a group that lag.rules ignores.
 func (g *groupView) refusal(shown []finding) []finding {
-	cure := membercheck.CureCommand(g.ID) + g.adminFlags
+	cure := g.Advice(membercheck.CureCommand(g.ID))
 	c := g.refusedCheck()
 	if c == nil || slices.ContainsFunc(shown, func(f finding) bool { return f.Command == cure }) {
 		return nil

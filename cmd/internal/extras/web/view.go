@@ -39,7 +39,7 @@ type view struct {
 	query      url.Values
 	isUpdate   bool   // the page's JavaScript has sent the request
 	canWait    bool   // isUpdate is set, or the visitor has chosen to wait for slow data
-	adminFlags string // the flags that connect a command to this kcoord, with a leading space
+	adminFlags string // the flags that connect a command to this kcoord
 	status     int    // the HTTP status code of the response
 
 	calls    sync.WaitGroup // see fetch
@@ -174,16 +174,16 @@ func (v *view) Command(format string, values ...any) string {
 }
 
 // Advice adds the flags that connect a command to this kcoord to each command in a text.
-func (v *view) Advice(text string) string { return cli.AddFlags(text, strings.TrimSpace(v.adminFlags)) }
+func (v *view) Advice(text string) string { return cli.AddFlags(text, v.adminFlags) }
 
 // flagsFor returns the value of view.adminFlags. With TLS, the flags include the fingerprint of kcoord's certificate, because the
 // page cannot know the path of the visitor's CA file.
 func flagsFor(a httpaccess.Access, r *http.Request) string {
 	switch address := addressFor(a, r); {
 	case a.TLS != nil:
-		return shell.Command(" --admin %s --tls-fingerprint %s", address, cli.Fingerprint(a.Certificate()))
+		return shell.Command("--admin %s --tls-fingerprint %s", address, cli.Fingerprint(a.Certificate()))
 	case address != cli.DefaultAdmin:
-		return shell.Command(" --admin %s", address)
+		return shell.Command("--admin %s", address)
 	}
 	return ""
 }
