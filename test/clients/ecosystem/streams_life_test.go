@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -55,12 +56,14 @@ func TestStreamsGroupKeepsTheMemberCheck(t *testing.T) {
 	// The cure sets the offsets at the broker. kcoord cannot know who wrote them, so they go back to the start of the log.
 	app.stop()
 	commit("stray", rig.Member{}, refusal)
-	before := kcoord.Offset("sum", "numbers")
+	tool := kadm.NewClient(kcoord.Franz(t))
+	before, err := tool.FetchOffsets(t.Context(), "sum")
+	rig.Check(t, err)
 	c.expectOutput(`Cured group`, "groups", "cure", "sum", "--go-back", "--yes")
 	if got := kcoord.Offset("sum", "numbers"); got != 0 {
 		t.Errorf("the offset is %d after the cure, want 0", got)
 	}
-	kcoord.Commit("sum", "numbers", before)
+	rig.Check(t, tool.CommitAllOffsets(t.Context(), "sum", before.Offsets())) // otherwise the application would add the numbers again
 	app.start("classic")
 	commit("stray", rig.Member{}, refusal)
 	app.process()
