@@ -57,12 +57,17 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 		}
 		return nil
 	}
+	if ask, is := r.(ownership.Ask); is {
+		if code := m.mayForward(e, ask.Offsets); code != none {
+			return ownership.Answer{Refusal: code}
+		}
+	}
 	resp := e.own.Handle(m.now, e.exists(), r, func(key, value []byte) { out.Record(private(key, value)) })
 	switch r := r.(type) {
 	case ownership.Ask:
 		switch {
 		case resp.(ownership.Answer).Owner == ownership.Broker && e.own.BeginsGuard(r.Question):
-			m.setGuard(e, membercheck.Guard{IsOn: true}, out)
+			m.setGuard(e, membercheck.Guard{IsOn: true, HasConsumers: !r.Guard}, out)
 		case r.Passage == nil || r.Passage.Outcome != history.Accepted:
 		case !e.isGuarded():
 			m.notePassage(e)
@@ -71,8 +76,7 @@ func (m *Machine) handleOwnership(e *entry, r ownership.Request, out *output) Re
 		}
 	case ownership.Learn:
 		if e.isGuarded() && (e.own.WasNew() || e.own.NeedsGuard()) { // the broker no longer has the group
-			m.setGuard(e, membercheck.Guard{}, out)
-			m.checked.Forget(e.id)
+			m.endGuard(e, out)
 		}
 	case ownership.Log:
 		if r.Move.Phase != ownership.Done {

@@ -42,7 +42,8 @@ func (m *Machine) editRefused(e *entry, edit func(*membercheck.Record), out *out
 		return id, true
 	}
 	if !r.IsInForce(mayReturn) {
-		r = &membercheck.Record{Topics: map[string]membercheck.Topic{}, Since: m.now.UnixMilli(), Inputs: m.subscriptions(e), IsGuarded: e.isGuarded()}
+		r = &membercheck.Record{Topics: map[string]membercheck.Topic{}, Since: m.now.UnixMilli(), Inputs: m.subscriptions(e)}
+		r.IsGuarded, r.HasConsumers = e.isGuarded(), e.guardHasConsumers()
 	}
 	edit(r)
 	out.Record(private(ownership.Key(e.id, e.refusalLabel()), r.Encode()))
@@ -52,7 +53,7 @@ func (e *entry) dropRefused(out *output) {
 	switch {
 	case e.refused == nil:
 	case e.isGuarded():
-		out.Record(private(ownership.Key(e.id, ownership.Guard), []byte(membercheck.NoRefusals)))
+		out.Record(private(ownership.Key(e.id, ownership.Guard), membercheck.EmptyGuard(e.refused.HasConsumers)))
 	default:
 		out.Record(private(ownership.Key(e.id, membercheck.Label), nil))
 	}

@@ -27,8 +27,9 @@
 //
 // # Guarded groups
 //
-// The check also applies to some groups of the broker (see package ownership). Their Record keeps an exemption from taking effect
-// before the cure. The broker stores their offsets, so kcoord never knows that a transaction wrote one.
+// The check also applies to some groups of the broker (see package ownership). The broker stores their offsets, so kcoord never knows
+// that a transaction wrote one, and forwards no consumer's request for them until the cure. A streams group is an exception. Its
+// members always name themselves, so the refused producer is not one of them, and they go on.
 //
 // # Stored form
 //

@@ -1,6 +1,7 @@
 package membercheck
 
 import (
+	"bytes"
 	"encoding/json"
 	"hash/fnv"
 	"maps"
@@ -14,8 +15,13 @@ import (
 // Label is the label of a Record among the private records of its group.
 const Label = "membercheck.refused"
 
-// NoRefusals is the value of the record ownership.Guard while the guarded group has no Record.
-const NoRefusals = "{}"
+// EmptyGuard returns the value of the record ownership.Guard while the guarded group has no refusals. See Record.HasConsumers.
+func EmptyGuard(hasConsumers bool) []byte {
+	if hasConsumers {
+		return []byte(`{"consumers":true}`)
+	}
+	return []byte("{}")
+}
 
 // MaxProducers limits Record.Producers. At the limit, the oldest producer is dropped, and the cure does not fence it.
 const MaxProducers = 256
@@ -42,6 +48,8 @@ type Record struct {
 	Began int64 `json:"began,omitempty"`
 	// IsGuarded means that the broker owns the group, but kcoord still checks its transactional commits.
 	IsGuarded bool `json:"guarded,omitempty"`
+	// HasConsumers means that the guarded group is not a streams group.
+	HasConsumers bool `json:"consumers,omitempty"`
 }
 
 // Topic is a topic of a refused commit.
@@ -73,10 +81,10 @@ func FingerprintOf(id string) Fingerprint {
 	return Fingerprint(h.Sum64())
 }
 
-// Decode is the reverse of Encode. It returns nil for nil and for NoRefusals. For an unreadable value, it returns a Record without
+// Decode is the reverse of Encode. It returns nil for nil and for an EmptyGuard. For an unreadable value, it returns a Record without
 // topics, which only a cure removes.
 func Decode(value []byte) *Record {
-	if value == nil || string(value) == NoRefusals {
+	if value == nil || bytes.Equal(value, EmptyGuard(false)) || bytes.Equal(value, EmptyGuard(true)) {
 		return nil
 	}
 	r := new(Record)

@@ -5,6 +5,8 @@ package membercheck
 type Guard struct {
 	Group string
 	IsOn  bool
+	// HasConsumers is stored in Record.HasConsumers.
+	HasConsumers bool
 }
 
 // Entity implements group.Request.

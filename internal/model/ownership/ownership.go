@@ -64,6 +64,20 @@ type Question struct {
 	// Commit is a transactional commit that the node must check before it forwards the commit to the broker, or nil. The check
 	// applies only to guarded groups.
 	Commit *Commit
+	// Offsets is set before kcoord forwards a commit outside a transaction, or a consumer's request for offsets.
+	Offsets *OffsetUse
+}
+
+// OffsetUse describes a request that a guarded group refuses while it needs a cure.
+type OffsetUse struct {
+	IsCommit bool
+	Topics   []UsedTopic
+}
+
+// UsedTopic has the name or the id of a topic, whichever the request has.
+type UsedTopic struct {
+	Name string
+	ID   [16]byte
 }
 
 // mayCreate also covers the questions of followers that do not know the field MayCreate.
@@ -104,7 +118,7 @@ type Answer struct {
 	WasDrained bool
 	// IsGuarded is true if State.IsGuarded or State.NeedsGuard is.
 	IsGuarded bool
-	// Refusal is the error code for Question.Commit, or 0 if the commit may be forwarded to the broker.
+	// Refusal is the error code for Question.Commit or Question.Offsets, or 0 if the request may be forwarded to the broker.
 	Refusal int16
 }
 

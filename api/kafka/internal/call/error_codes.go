@@ -25,6 +25,9 @@ func Code(err error) int16 {
 	case errors.Is(err, upstream.ErrUnavailable):
 		return kerr.CoordinatorNotAvailable.Code
 	}
+	if refusal, ok := errors.AsType[Refusal](err); ok {
+		return int16(refusal)
+	}
 	if denial, ok := errors.AsType[*access.Denial](err); ok {
 		return denial.Code
 	}

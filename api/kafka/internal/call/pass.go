@@ -19,6 +19,11 @@ import (
 // Question asks whether kcoord or the broker owns a group or transactional id.
 type Question = ownership.Question
 
+// Refusal is a Kafka error code, used as a Go error. It means that kcoord's member check has refused to forward a request.
+type Refusal int16
+
+func (r Refusal) Error() string { return kerr.TypedErrorForCode(int16(r)).Message }
+
 // OfGroup returns a Question about the owner of a group. The member may be empty.
 func OfGroup(id, member string) Question {
 	return Question{Name: entity.Name{Kind: entity.Group, ID: id}, Asker: member}
@@ -119,10 +124,12 @@ func (k *Call) passAll(questions []Question, forward func(names []string, again 
 		q := questions[i]
 		switch _, isRepeated := passed[q.ID]; {
 		case isRepeated:
+		case v.Refusal != 0:
+			passed[q.ID] = Refusal(v.Refusal)
 		case v.Owner == ownership.Nobody:
 			passed[q.ID] = coordinator.ErrNotCoordinator // clients look for the coordinator again
 		case v.Owner == ownership.Broker:
-			passed[q.ID], q.Claim, q.Passage = nil, false, nil // the second check must only read the owner: if it made the broker the owner again, it would miss a change of the owner
+			passed[q.ID], q.Claim, q.Passage, q.Offsets = nil, false, nil, nil // the second check must only read the owner: if it made the broker the owner again, it would miss a change of the owner
 			atBroker, before, names = append(atBroker, q), append(before, v), append(names, q.ID)
 		}
 	}

@@ -50,7 +50,9 @@ func (k *offsetCall) passCommit() bool {
 		return false
 	}
 	q := k.Announce(req.Group, req.MemberID, req.Generation)
+	q.Offsets = &ownership.OffsetUse{IsCommit: true}
 	for _, t := range req.Topics {
+		q.Offsets.Topics = append(q.Offsets.Topics, ownership.UsedTopic{Name: t.Topic, ID: t.TopicID})
 		q.Passage.Marks = slices.Grow(q.Passage.Marks, len(t.Partitions))
 		for _, p := range t.Partitions {
 			q.Passage.Marks = append(q.Passage.Marks, history.Mark(p.Partition, p.Offset))
@@ -108,6 +110,12 @@ func (k *offsetCall) passFetch() {
 	}
 	if questions == nil {
 		return
+	}
+	if len(f.groups) == 1 { // only a tool asks for several groups
+		questions[0].Offsets = &ownership.OffsetUse{}
+		for _, t := range f.groups[0].Topics {
+			questions[0].Offsets.Topics = append(questions[0].Offsets.Topics, ownership.UsedTopic{Name: t.Topic, ID: t.TopicID})
+		}
 	}
 	results := map[string][]kmsg.OffsetFetchResponseGroup{} // a request may name a group twice
 	passed := k.PassAll(questions, func(names []string) error {

@@ -77,7 +77,7 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 		k.Conn.RefuseStale(k, s)
 		return
 	}
-	if code, isRefused := errors.AsType[refusal](p.Err); isRefused {
+	if code, isRefused := errors.AsType[call.Refusal](p.Err); isRefused {
 		k.Complete(group.TxnCommitReply(req, int16(code)), nil)
 		return
 	}
@@ -86,11 +86,6 @@ func passTxnCommit(k *call.Call, req *kmsg.TxnOffsetCommitRequest, ofID ownershi
 	}
 	k.Complete(p.Resp, p.Err)
 }
-
-// refusal is a Kafka error code, used as a Go error. It means that kcoord's member check has refused a commit.
-type refusal int16
-
-func (r refusal) Error() string { return kerr.TypedErrorForCode(int16(r)).Message }
 
 // checkGuarded asks kcoord's shard whether to accept a commit that names no group member. The broker owns the group, but cannot
 // check such a commit against the group's members. checkGuarded returns nil if the commit may be forwarded.
@@ -111,7 +106,7 @@ func checkGuarded(k *call.Call, req *kmsg.TxnOffsetCommitRequest, by history.Act
 		return coordinator.ErrNotCoordinator
 	case a.Refusal != 0:
 		k.Conn.ReportLegacyCommit(group.LegacyDenied)
-		return refusal(a.Refusal)
+		return call.Refusal(a.Refusal)
 	}
 	return nil
 }

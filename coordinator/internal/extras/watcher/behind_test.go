@@ -70,6 +70,27 @@ func (w behindWorld) expect(owner ownership.Owner, isGuarded bool) {
 	}
 }
 
+// refuse sends a transactional commit without a member.
+func (w behindWorld) refuse() {
+	w.t.Helper()
+	w.ask(ownership.Question{MayCreate: true})
+	a := w.ask(ownership.Question{Commit: &ownership.Commit{
+		By: history.Actor{TransactionalID: "p", Generation: -1}, Version: 3, ProducerID: -1,
+		Offsets: []ownership.CommitOffset{{Topic: topic, TopicID: topicID, Offset: 1}},
+	}})
+	if a.Refusal != kerr.UnknownMemberID.Code {
+		w.t.Errorf("the answer is %+v", a)
+	}
+}
+
+func (w behindWorld) expectUse(name string, isCommit bool, want int16) {
+	w.t.Helper()
+	use := &ownership.OffsetUse{IsCommit: isCommit, Topics: []ownership.UsedTopic{{Name: name}}}
+	if a := w.ask(ownership.Question{Offsets: use}); a.Refusal != want || (a.Owner == ownership.Broker) != (want == 0) {
+		w.t.Errorf("%+v gets %+v, want the code %d", use, a, want)
+	}
+}
+
 func (w behindWorld) expectNoRecord() {
 	w.t.Helper()
 	if status, err := w.Inspect(w.t.Context(), entity.Name{ID: "new"}); err != nil || len(status.Records) > 0 {
@@ -89,15 +110,27 @@ func TestNewGroupStaysWithTheBrokerWhileTheWatcherIsBehind(t *testing.T) {
 			w.check(w.sync())
 			w.expect(ownership.Broker, true)
 		},
-		"a transactional commit without a member is refused": func(w behindWorld) {
+		"after a refusal, no consumer's request for that topic is forwarded until the cure": func(w behindWorld) {
+			w.join()
+			w.refuse()
+			w.expectUse(topic, false, kerr.CoordinatorLoadInProgress.Code)
+			w.expectUse(topic, true, kerr.UnknownMemberID.Code)
+			w.expectUse("other", true, 0)
+			w.do(group.EndRefusals{Group: "new", Refusals: 1})
+			w.expectUse(topic, false, 0)
+			w.refuse()
+			w.expectUse(topic, false, kerr.CoordinatorLoadInProgress.Code)
+		},
+		"a refusal stays although the broker never creates the group": func(w behindWorld) {
 			w.expect(ownership.Broker, true)
-			w.ask(ownership.Question{MayCreate: true})
-			a := w.ask(ownership.Question{Commit: &ownership.Commit{
-				By: history.Actor{TransactionalID: "p", Generation: -1}, Version: 3, ProducerID: -1,
-				Offsets: []ownership.CommitOffset{{Topic: topic, TopicID: topicID, Offset: 1}},
-			}})
-			if a.Refusal != kerr.UnknownMemberID.Code {
-				w.t.Errorf("the answer is %+v", a)
+			w.refuse()
+			time.Sleep(backlog / 2)
+			w.ask(ownership.Question{Recheck: true})
+			w.expectUse(topic, false, kerr.CoordinatorLoadInProgress.Code)
+			time.Sleep(2 * time.Hour)
+			w.expect(ownership.Kcoord, false)
+			if report, err := w.MemberChecks(); err != nil || len(report.Groups) != 1 || report.Groups[0].Denied != 1 || report.Groups[0].Refusals.IsGuarded {
+				w.t.Errorf("the report is %+v: %v", report, err)
 			}
 		},
 		"an operator turns the check off": func(w behindWorld) {
