@@ -50,7 +50,7 @@ func TestHangingTransactions(t *testing.T) {
 	}
 
 	// Without --yes the command only prints a plan.
-	plan := strings.Fields(strings.TrimSuffix(commands[0][1], " --yes"))
+	plan := strings.Fields(strings.Replace(commands[0][1], " --yes", "", 1))
 	rig.Expect(t, must(s.Admin(plan...)), `Nothing was changed. To abort the transaction, add --yes.`)
 	awaitStableOffsets(t, client, topic.Name, map[int32]int64{0: 2, 1: 2, 2: 2})
 	rig.Expect(t, must(s.Admin(strings.Fields(commands[0][1])...)), `(?m)^Aborted\.$`)
