@@ -22,7 +22,7 @@ const (
 
 // printedCommand finds commands in a text. Its first group is a whole command, in backticks or at the end of a line. Its second
 // group is only a command's name, because the arguments in a sentence cannot be told from its other words.
-var printedCommand = regexp.MustCompile(`(?m)(?:^|: |  |\x60)(` + adminCommand + arguments + `)(?:$|\x60)|\b(` + adminCommand + `)|` + quotedName)
+var printedCommand = regexp.MustCompile(`(?m)(?:^|: |  |Run |\x60)(` + adminCommand + arguments + `)(?:$|\x60)|\b(` + adminCommand + `)|` + quotedName)
 
 // AddFlags adds the flags that reach a kcoord to each command in a text that calls the admin API, so that the command works when
 // it is pasted. Names in the text must be quoted.

@@ -13,6 +13,7 @@ func TestAddFlags(t *testing.T) {
 		"1. Cure the group: kcoord groups cure billing+\n2. Start it.",
 		"run `kcoord groups restore billing+`, or see kcoord txns list+.",
 		"kcoord groups describe+ shows them.",
+		"2. Run kcoord groups cure billing+\n3. Start it.",
 		"wait until you run kcoord txns commit+ or\n  kcoord txns\n  abort+ --in-doubt.",
 		"the broker's id can't move (kcoord txns quarantined+), so it's stuck",
 		"To undo the upgrade, run kcoord downgrade --to 4.0-IV3+.",
