@@ -31,9 +31,10 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	if e.members != nil {
 		e.members.Committed(r.MemberID)
 	}
-	if code := e.mayCommitPlain(r); code == rebalanceInProgress && m.repeatsOffsets(e, r) {
+	switch code := e.mayCommitPlain(r); {
+	case code == rebalanceInProgress && m.repeatsOffsets(e, r):
 		return resp
-	} else if code != none {
+	case code != none:
 		return commitReply(r, code)
 	}
 	oldest, expires := m.now, expiry(m.now, r.RetentionTimeMillis)

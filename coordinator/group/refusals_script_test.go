@@ -9,7 +9,7 @@ import (
 var refusalCommands = map[string]func(*script){
 	// The argument refusals is the number of refused commits that the cure's plan has seen.
 	"cure": func(s *script) {
-		s.h.do(s.group(), EndRefusals{Group: s.group(), Refusals: int64(s.Int("refusals", 1))})
+		s.h.do(s.group(), EndRefusals{Group: s.group(), Refusals: s.Int("refusals", 1)})
 	},
 	// The command stores a record as release 0.8.0 wrote it, for the topic t.
 	"old-refusal": func(s *script) {

@@ -10,10 +10,9 @@
 //   - The group accepts only transactional commits of current members.
 //   - A consumer gets an offset only if kcoord knows that a transaction wrote it. Otherwise it waits, also if there is no offset.
 //
-// A classic member's commit that only repeats committed or pending offsets gets no error, and writes nothing.
-//
 // So no commit can move the stored offsets past the refused records, and those offsets are the way back. Only an auto-commit from
-// before the refusal can be too far ahead. The cure asks the operator if that is possible.
+// before the refusal can be too far ahead. The cure asks the operator if that is possible. A classic member's commit that only
+// repeats committed or pending offsets gets no error, and writes nothing.
 //
 // Three parts of the rule go beyond these topics:
 //
