@@ -84,7 +84,8 @@ func mainOfScripts() {
 	}
 	stdout, _ := os.Stdout.Stat()
 	stderr, _ := os.Stderr.Stat()
-	if os.Stdout = checked(os.Stdout); os.SameFile(stdout, stderr) { // keep the order of the lines
+	os.Stdout = checked(os.Stdout)
+	if os.SameFile(stdout, stderr) { // keep the order of the lines
 		os.Stderr = os.Stdout
 	} else {
 		os.Stderr = checked(os.Stderr)
