@@ -122,6 +122,9 @@ type Answer struct {
 	Refusal int16
 }
 
+// ErrBehind means that kcoord has not yet read all records of the broker's log, so it cannot tell whether a group is new.
+var ErrBehind = errors.New("kcoord is behind the broker's log")
+
 // Errors of State.Admit.
 var (
 	ErrAtBroker = errors.New("the broker coordinates this group or transactional id")

@@ -167,3 +167,32 @@ func TestNewGroupWaitsForAShortBacklog(t *testing.T) {
 		newBehindWorld(t, 2*time.Second).expect(ownership.Kcoord, false)
 	})
 }
+
+// A broker that is silent for a moment must not decide a group's owner for good.
+func TestNewGroupWaitsForASilentBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &broker{}
+		b.append("new", storage.Txn{}, offsetRecords("busy", map[int32]int64{0: 1}, 0)...)
+		w := behindWorld{newWorld(t.Fatalf, b), t}
+		w.options.Cluster = func() (cluster.Sender, func()) { return lateBroker{b, time.Now().Add(7 * time.Second)}, func() {} }
+		w.check(w.start())
+		t.Cleanup(w.stop)
+		w.expect(ownership.Nobody, false)
+		w.expect(ownership.Kcoord, false)
+	})
+}
+
+// lateBroker answers no Fetch before a time.
+type lateBroker struct {
+	*broker
+	from time.Time
+}
+
+func (b lateBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.Fetch.Int16() {
+		if err := wait.Sleep(ctx, time.Until(b.from)); err != nil {
+			return nil, err
+		}
+	}
+	return b.broker.Send(ctx, node, req)
+}

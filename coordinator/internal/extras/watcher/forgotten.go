@@ -3,7 +3,11 @@ package watcher
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // maxFailures is how many of the watcher's sessions may fail in a row. After that, new groups stop waiting for the watcher to
@@ -18,13 +22,17 @@ const maxFailures = 3
 // coordinator. After that, the history has an event which says that the group has vanished.
 //
 // The argument since is a point in time. LogHasOffsets first waits until the watcher has read all records that the group's
-// partition had by then. It fails if the context ends first.
+// partition had by then. It fails if the context ends first. The error is then ownership.ErrBehind if unread records are the cause,
+// and not a broker that is silent or still creates the log.
 func (w *Watcher) LogHasOffsets(ctx context.Context, id string, since time.Time) (bool, error) {
 	if w == nil {
 		return false, nil
 	}
 	if w.mayReadLog() {
-		if err := w.awaitReadSince(ctx, id, since); err != nil {
+		switch err := w.awaitReadSince(ctx, id, since); {
+		case err != nil && w.hasBacklog():
+			return false, fmt.Errorf("%w: %w", ownership.ErrBehind, err)
+		case err != nil:
 			return false, err
 		}
 	}
@@ -53,6 +61,16 @@ func (w *Watcher) hasReadSince(id string, since time.Time) (has bool) {
 		w.readLocked(func() {
 			s := w.session
 			has = s != nil && len(s.partitions) > 0 && s.partitionOf(id).currentAt.After(since)
+		})
+	})
+	return has
+}
+
+// hasBacklog reports whether any partition has unread records. They delay all partitions, because a quota slows the whole connection.
+func (w *Watcher) hasBacklog() (has bool) {
+	w.guard(func() {
+		w.readLocked(func() {
+			has = w.session != nil && slices.ContainsFunc(w.session.partitions, func(p *partition) bool { return p.Offset < p.end })
 		})
 	})
 	return has
