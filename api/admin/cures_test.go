@@ -160,7 +160,7 @@ func TestCureSetsOffsets(t *testing.T) {
 			&adminpb.PlanCureRequest{Partitions: []*adminpb.TopicPartitions{{Topic: "empty"}}}, "empty-0=0 orders-0=4 orders-1=0 ", "",
 		},
 		"the offset is before the log":      {func(w *cureTest) { w.commitAsMember(0, 1); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
-		"the operator keeps a plain offset": {func(w *cureTest) { w.startAt(4); w.refuse(8) }, keep, "orders-0=4 orders-1=0 ", "past the refused"},
+		"the operator keeps a plain offset": {func(w *cureTest) { w.startAt(4); w.refuse(8) }, keep, "orders-0=4 orders-1=0 ", "if no instance has used auto-commit"},
 		"no time is named":                  {func(w *cureTest) { w.startAt(4); w.commit("g", 0, 8); w.refuse(8) }, goBack, "orders-0=2 orders-1=0 ", ""},
 		"an offset of a transaction stays": {
 			func(w *cureTest) { w.startAt(4); w.commitAsMember(1, 7); w.refuse(8) }, goBack, "orders-0=2 orders-1=7 ", "",
@@ -178,8 +178,8 @@ func TestCureSetsOffsets(t *testing.T) {
 		"an auto-commit of a topic that was only polled": {
 			func(w *cureTest) { w.startAt(4); w.commitTo("g", "empty", 0, 3); w.refuse(8) }, goBack, "empty-0=0 orders-0=2 orders-1=0 ", "",
 		},
-		"plain offsets of another topic need no choice": {
-			func(w *cureTest) { w.commitTo("g", "empty", 0, 3); w.refuse(8) }, &adminpb.PlanCureRequest{}, "empty-0=3 orders-0=2 orders-1=0 ", "",
+		"an auto-commit of a topic that the refused transaction had not sent yet": {
+			func(w *cureTest) { w.refuse(8); w.commitTo("g", "empty", 0, 3) }, goBack, "empty-0=0 orders-0=2 orders-1=0 ", "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

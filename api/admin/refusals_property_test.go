@@ -47,6 +47,7 @@ type reader struct {
 	position  int64 // the next record to read
 	processed int64 // the output of all earlier records is committed
 	isRefused bool  // a refused transaction has covered the record at processed, and the group has not been cured
+	isUnsent  bool  // like isRefused, but the transaction was refused before it sent this offset
 	mirrored  int64 // an offset that the group has had, or 0
 }
 
@@ -139,7 +140,8 @@ func (w *refusalWalk) send(t *rapid.T, tp entity.TopicPartition, member string, 
 func (w *refusalWalk) transact(t *rapid.T) {
 	tp, r := w.pick(t)
 	if !w.send(t, tp, "", -1) {
-		r.isRefused = true
+		_, other := w.pick(t)
+		r.isRefused, other.isUnsent = true, true
 	} else if !r.isRefused {
 		r.processed = r.position
 	}
@@ -218,6 +220,10 @@ func (w *refusalWalk) cure(t *rapid.T) {
 		if !isServed {
 			t.Fatalf("a consumer of %s waits after the cure", tp)
 		}
-		w.readers[tp].isRefused, w.readers[tp].position, w.readers[tp].processed = false, max(offset, 2), max(offset, 2)
+		r := w.readers[tp]
+		if r.isUnsent && req.Choice != plans.Keep && offset > r.processed {
+			t.Fatalf("the cure leaves %s at %d, but a refused transaction has covered the record %d", tp, offset, r.processed)
+		}
+		*r = reader{position: max(offset, 2), processed: max(offset, 2), mirrored: r.mirrored}
 	}
 }

@@ -21,6 +21,9 @@ func TestReleasedCures(t *testing.T) {
 		events, err := s.Node().Admin("offsets", "history", "refused", "--no-progress", "-o", "wide")
 		rig.Check(t, err)
 		rig.Expect(t, events, `cure of refused commits.* 20 +10 `)
+		plan, err := s.Node().Admin("groups", "cure", "refused", "--keep", "--dry-run", "-o", "json")
+		rig.Check(t, err)
+		rig.Expect(t, plan, `may have accepted commits past the refused records`)
 		s.Kcoord.Admin("groups", "cure", "refused", "--go-back", "--yes")
 		if got := s.Kcoord.Offset("refused", topic); got != 10 {
 			t.Errorf("the offset after the cure is %d, want 10", got)

@@ -19,7 +19,7 @@ type cureCommand struct {
 	Keep       bool     `xor:"choice" help:"Keep the offsets. If an auto-commit has passed the refused records, they are skipped."`
 	Topic      []string `sep:"none" placeholder:"TOPIC[:PARTITIONS]" help:"Name a topic that the application reads. May be repeated."`
 	ToLatest   bool     `xor:"start" help:"Start partitions that had no offset at their end, instead of their beginning. This skips their refused records."`
-	ToDatetime string   `xor:"start" placeholder:"TIME" help:"The time at which the application started. Partitions that had no offset then start at the first record since this time. The default time zone is UTC."`
+	ToDatetime string   `xor:"start" placeholder:"TIME" help:"A time before the application started. --go-back returns to the offsets of that time. A partition that had no offset starts at its first record since then. The default time zone is UTC."`
 	cli.ChangeFlags
 }
 
@@ -129,8 +129,8 @@ func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) 
 	for _, change := range plan.GetChanges() {
 		records += max(change.GetCurrent()-change.GetNew(), 0)
 	}
-	note := "\nAn auto-commit may have moved the offsets past the refused records. Choose one of these:\n" +
-		fmt.Sprintf("  %s\n    Keeps the offsets. Right if no instance has used auto-commit, or if only a stray producer was refused.\n", c.withChoice("--keep")) +
+	note := "\nAnother commit may have moved the offsets past the refused records. Choose one of these:\n" +
+		fmt.Sprintf("  %s\n    Keeps the offsets, and can skip the refused records.\n", c.withChoice("--keep")) +
 		fmt.Sprintf("  %s\n    Applies this plan, which repeats up to %s.", c.withChoice("--go-back"), table.Count(records, "record"))
 	if c.ToDatetime == "" && !c.ToLatest {
 		note += "\n    To repeat fewer, add --to-datetime with a time before the application started."

@@ -26,7 +26,7 @@ import (
 type Choice string
 
 // The values of Choice. Without a choice, the plan moves the offsets back, as with GoBack. But ApplyCure rejects such a plan if an
-// auto-commit may have written an offset of a refused topic.
+// auto-commit may have written an offset.
 const (
 	GoBack Choice = "go-back"
 	Keep   Choice = "keep"
@@ -65,17 +65,18 @@ func (g *refusedGroup) mayBeAutoCommit(tp entity.TopicPartition, offset int64) b
 	return offset >= 0 && (!has || exact != offset)
 }
 
-// mayBeAhead reports whether an auto-commit may have moved an offset past the refused records.
+// mayBeAhead reports whether an auto-commit may have moved an offset past the refused records. It looks at all topics, because
+// a refused transaction may have covered a topic whose offsets it had not sent yet.
 func (g *refusedGroup) mayBeAhead(inputs map[string][16]byte) bool {
 	return slices.ContainsFunc(g.Offsets, func(o cluster.Offset) bool {
-		id, exists := inputs[o.Topic]
-		return exists && g.Record.Covers(o.Topic, id) && g.mayBeAutoCommit(o.TopicPartition(), o.Offset)
+		_, exists := inputs[o.Topic]
+		return exists && g.mayBeAutoCommit(o.TopicPartition(), o.Offset)
 	})
 }
 
 // NeedsCure returns the error for a command that would change a group's offsets before its cure.
 func NeedsCure(id string) error {
-	return status.Errorf(codes.FailedPrecondition, "group %q needs its offsets, because kcoord has refused its transactional commits: %s", id, membercheck.Advice(id))
+	return status.Errorf(codes.FailedPrecondition, "group %q needs a cure first, because kcoord has refused its transactional commits: %s", id, membercheck.Advice(id))
 }
 
 // PlanCure plans the offsets with which a group goes on after refused commits. It fails if the group has members, unless req.Choice
@@ -109,8 +110,12 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
 	}
 	plan.Warnings = cureWarnings(req, g, slices.Sorted(maps.Keys(inputs)), mayBeAhead)
+	if g.inUse != nil {
+		plan.NextSteps = []string{"Keep the refused producer stopped, or give it a group of its own."}
+		return plan, nil
+	}
 	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
-	if mayBeAhead && req.Choice != Keep {
+	if isStreams := g.Record.IsGuarded && !g.Record.HasConsumers; mayBeAhead && req.Choice != Keep && !isStreams {
 		plan.NextSteps = slices.Insert(plan.NextSteps, 0, "Set enable.auto.commit=false in the application.")
 	}
 	return plan, err
@@ -193,7 +198,7 @@ func (pl *Planner) cureChanges(ctx context.Context, req *Cure, g *refusedGroup, 
 			continue
 		case to < 0:
 			to, c.Note = starts[tp], "it has no offset"
-		case goesBack && g.mayBeAutoCommit(tp, to):
+		case goesBack && to > logStart && g.mayBeAutoCommit(tp, to):
 			to, c.Note = back.from(tp, to)
 		}
 		if 0 <= to && to < logStart {
@@ -239,8 +244,12 @@ func cureWarnings(req *Cure, g *refusedGroup, inputs []string, mayBeAhead bool) 
 		all = append(all, fmt.Sprintf("the brokers do not list %s, so the cure sets no offsets for them. If these topics were not deleted, wait until they return",
 			table.FirstNames(absent, 10)))
 	}
-	if mayBeAhead && req.Choice == Keep {
-		all = append(all, "if an auto-commit has moved the offsets past the refused records, the application will not read these again")
+	switch {
+	case !mayBeAhead, req.Choice == GoBack:
+	case refused.Since == 0:
+		all = append(all, "an earlier release has stored this refusal, and may have accepted commits past the refused records. --keep is right only if the application has processed them")
+	default:
+		all = append(all, "--keep skips no record if no instance has used auto-commit, or if only a stray producer was refused")
 	}
 	if req.Start == ToLatest {
 		all = append(all, "partitions without an offset start at their end, so the application will not read their refused records again")

@@ -29,7 +29,7 @@ func (pl *Planner) readWayBack(ctx context.Context, req *Cure, g *refusedGroup, 
 	if req.Start == ToTime {
 		named = req.Time
 	}
-	back.isEnough = named == 0 && !g.Record.IsPreceded
+	back.isEnough = named == 0 && g.Record.Since == 0 && !g.Record.IsPreceded
 	started := cmp.Or(named, g.Record.Began)
 	if started == 0 {
 		return back, nil
@@ -59,5 +59,5 @@ func (w *wayBack) from(tp entity.TopicPartition, committed int64) (int64, string
 	if committed >= 0 && w.isEnough {
 		return committed, ""
 	}
-	return -1, "no offset from before the application started is known"
+	return -1, "its earlier offset is unknown"
 }
