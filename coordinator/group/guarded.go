@@ -63,8 +63,8 @@ func (m *Machine) mayForward(e *entry, use *ownership.OffsetUse) int16 {
 		if byID, has := m.consumers.Catalog().ByID(t.ID); has {
 			t.Name = byID.Name
 		}
-		id, _ := m.listedTopic(t.Name)
-		return e.refused.Covers(t.Name, id)
+		id, exists := m.listedTopic(t.Name)
+		return exists && e.refused.Covers(t.Name, id)
 	}
 	switch {
 	case use == nil, !e.isGuarded(), e.refused == nil, !e.refused.HasConsumers, !slices.ContainsFunc(use.Topics, isRefused):

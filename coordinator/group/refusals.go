@@ -128,9 +128,12 @@ func (m *Machine) repeatsOffsets(e *entry, r Commit) bool {
 	return true
 }
 
-// withholds reports whether consumers must wait for a partition's offset.
+// withholds reports whether consumers must wait for a partition's offset. A request has no id for a topic that does not exist.
 func (m *Machine) withholds(e *entry, topic string, topicID [16]byte, partition int32) bool {
 	if !e.refused.Covers(topic, topicID) {
+		return false
+	}
+	if _, exists := m.listedTopic(topic); !exists && topicID == [16]byte{} {
 		return false
 	}
 	g := m.hard.Group(e.id)
