@@ -28,7 +28,7 @@ var commonSections = []helpSection{
 // allSections are the commands in kcoord help --all.
 var allSections = []helpSection{
 	{"First look:", []string{"status"}},
-	{"Run kcoord:", []string{"demo", "dev", "init", "serve", "watch", "check", "rights", "wait", "config", "token"}},
+	{"Run kcoord:", []string{"demo", "dev", "init", "serve", "guard", "watch", "check", "rights", "wait", "config", "token"}},
 	{"Everyday commands:", []string{
 		"groups list", "groups describe", "groups watch", "groups history",
 		"offsets list", "offsets reset", "offsets history", "offsets undo", "offsets restore",

@@ -5,6 +5,7 @@ var examples = map[string][]string{
 	"demo":           {"kcoord demo"},
 	"dev":            {"kcoord dev", "kcoord dev --data kcoord-data --listen 127.0.0.1:19092"},
 	"serve":          {"kcoord serve --config kcoord.yaml", "kcoord serve --upstream 127.0.0.1:19092 --data kcoord-data --admin 127.0.0.1:9094"},
+	"guard":          {"kcoord guard --unit kafka.service"},
 	"init":           {"kcoord init --nodes kafka1,kafka2,kafka3 --ca /etc/kafka/ca.crt"},
 	"check":          {"kcoord check --config kcoord.yaml", "kcoord check --watch --upstream 127.0.0.1:9092"},
 	"watch":          {"kcoord watch --upstream 127.0.0.1:9092 --data kcoord-data"},

@@ -15,6 +15,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/cli/backups"
 	"github.com/kcoord/kcoord/cmd/internal/cli/groups"
+	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
 	"github.com/kcoord/kcoord/cmd/internal/cli/logs"
 	"github.com/kcoord/kcoord/cmd/internal/cli/offsets"
 	"github.com/kcoord/kcoord/cmd/internal/cli/quorum"
@@ -30,6 +31,7 @@ type commands struct {
 	Watch     watchCommand              `cmd:"" help:"Record the history of the groups in any Kafka cluster. This gives you a web page and an undo for offsets. Watching changes nothing in the cluster."`
 	Serve     serveCommand              `cmd:"" help:"Coordinate groups and transactions in front of a broker."`
 	Init      initCommand               `cmd:"" help:"Set up a sidecar that takes the ports of this machine's broker. Shows the plan first."`
+	Guard     guard.Command             `cmd:"" help:"Stop this machine's broker while its sidecar stays dead, frozen or cut off. kcoord init installs it as a service."`
 	Dev       devCommand                `cmd:"" help:"Run kcoord with an embedded broker, for development."`
 	Demo      demoCommand               `cmd:"" help:"Show each part of kcoord at work. It needs no Kafka."`
 	Status    status.Command            `cmd:"" help:"Show how a running kcoord is doing. One screen says what needs attention, and which commands to run next."`

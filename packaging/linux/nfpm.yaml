@@ -21,6 +21,7 @@ contents:
   - {src: kcoord.socket, dst: /usr/lib/systemd/system/kcoord.socket, file_info: {mode: 0644}}
   - {src: sidecar/kafka.service.d/kcoord.conf, dst: /usr/share/kcoord/sidecar/kafka.service.d/kcoord.conf, file_info: {mode: 0644}}
   - {src: sidecar/kcoord.service.d/kafka.conf, dst: /usr/share/kcoord/sidecar/kcoord.service.d/kafka.conf, file_info: {mode: 0644}}
+  - {src: sidecar/kcoord-guard.service, dst: /usr/share/kcoord/sidecar/kcoord-guard.service, file_info: {mode: 0644}}
   - {src: alerts.yaml, dst: /usr/share/kcoord/alerts.yaml, file_info: {mode: 0644}}
   - {src: grafana-dashboard.json, dst: /usr/share/kcoord/grafana-dashboard.json, file_info: {mode: 0644}}
   - {dst: /etc/kcoord, type: dir, file_info: {mode: 0750, group: kcoord}}

@@ -14,22 +14,18 @@ import (
 )
 
 // watchIsolation checks until the shutdown whether this sidecar is isolated, which means that the quorum works without it. The
-// broker of an isolated sidecar must stop. /livez reports isolation, but systemd does not ask /livez. So if kcoord's systemd
-// drop-ins are installed, an isolated sidecar exits, and systemd then stops the broker.
+// broker of an isolated sidecar must stop. Kubernetes learns that from /livez, and kcoord guard from systemd.
 func (s *server) watchIsolation() {
 	if s.quorum == nil || !s.isSidecar() {
 		s.isolation.Skip()
 		return
 	}
 	changed := func(isIsolated bool) {
-		switch {
-		case !isIsolated:
-			s.log.Info().Msg("this sidecar no longer asks its broker to stop")
-		case s.systemd.stopsBroker:
-			s.systemd.stopping()
-			s.fail(sidecars.ErrIsolated)
-		default:
+		s.systemd.setIsolated(isIsolated)
+		if isIsolated {
 			s.log.Error().Msg(sidecars.ErrIsolated.Error())
+		} else {
+			s.log.Info().Msg("this sidecar no longer asks its broker to stop")
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())

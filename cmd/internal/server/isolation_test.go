@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
-	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/storage/quorum"
 )
@@ -48,21 +47,24 @@ func TestIsolatedSidecar(t *testing.T) {
 	systemd := must(net.ListenPacket("unixgram", socket))
 	defer systemd.Close()
 	probed := startNode(t, cutOff(t, leader, 1, upstream))
-	supervised := startCommand(t, nodeAfter("export BROKER_STOPS_WITH_KCOORD=true NOTIFY_SOCKET="+socket), cutOff(t, leader, 2, upstream))
+	startCommand(t, nodeAfter("export NOTIFY_SOCKET="+socket), cutOff(t, leader, 2, upstream))
 
 	const reason = "cut off from its quorum"
 	if err := errors.Join(probed.serves("/livez", reason), probed.serves("/readyz", reason), leader.serves("/livez", "ok\n")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() error {
-		return expect("an exit with the reason", strings.Contains(supervised.logged(), "\n"+sidecars.ErrIsolated.Error()), true)
-	})
 	message := make([]byte, 100)
 	systemd.SetDeadline(time.Now().Add(time.Minute))
-	if n, _, err := systemd.ReadFrom(message); !strings.HasPrefix(string(message), "STOPPING=1") {
-		t.Errorf("systemd first got %q (%v), so it may have started the broker", message[:n], err)
+	expectMessage := func(want string) {
+		t.Helper()
+		if n, _, err := systemd.ReadFrom(message); !strings.Contains(string(message[:n]), want) {
+			t.Errorf("systemd got %q (%v), want %q", message[:n], err, want)
+		}
 	}
+	expectMessage("STATUS=Cut off")
+	expectMessage("READY=1\nSTATUS=Cut off")
 	leader.Kill()
+	expectMessage("ERRNO=0")
 	eventually(t, func() error { return probed.serves("/livez", "ok\n") })
 }
 

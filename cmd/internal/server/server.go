@@ -168,9 +168,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 		select {
 		case <-judged:
 			judged = nil
-			if s.isolation.Check() == nil || !s.systemd.stopsBroker { // do not report ready if the sidecar is isolated and about to exit
-				s.systemd.ready()
-			}
+			s.systemd.ready()
 		case <-tick.C:
 			s.reloadFiles()
 		case <-hangup:

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -16,7 +19,7 @@ type systemdNotifier struct {
 	watchdog time.Duration // systemd restarts the process if it gets no message for this time; 0 if disabled
 	mu       sync.Mutex    // held while a message is sent, because a deadline applies to the whole socket
 
-	stopsBroker bool // systemd stops the broker when this process exits
+	isIsolated atomic.Bool
 }
 
 // newSystemdNotifier reads the variables that systemd sets in the environment.
@@ -32,8 +35,7 @@ func newSystemdNotifier() *systemdNotifier {
 	if socket, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"}); err == nil {
 		n.socket = socket
 	}
-	n.watchdog, _ = daemon.SdWatchdogEnabled(false)                 // invalid variables turn the watchdog off
-	n.stopsBroker = os.Getenv("BROKER_STOPS_WITH_KCOORD") == "true" // set in packaging/sidecar
+	n.watchdog, _ = daemon.SdWatchdogEnabled(false) // invalid variables turn the watchdog off
 	return n
 }
 
@@ -50,7 +52,22 @@ func (n *systemdNotifier) send(state string) {
 	}
 }
 
-func (n *systemdNotifier) ready() { n.send(daemon.SdNotifyReady + "\nSTATUS=Serving") }
+func (n *systemdNotifier) ready() { n.send(daemon.SdNotifyReady + "\n" + n.status()) }
+
+// setIsolated reports whether this sidecar is cut off from its quorum.
+func (n *systemdNotifier) setIsolated(isIsolated bool) {
+	n.isIsolated.Store(isIsolated)
+	n.send(n.status())
+}
+
+// status returns the lines that systemctl shows. kcoord guard stops the broker if the error number is not 0.
+func (n *systemdNotifier) status() string {
+	if n.isIsolated.Load() {
+		return fmt.Sprintf("STATUS=Cut off from its quorum\nERRNO=%d", syscall.EHOSTUNREACH)
+	}
+	return "STATUS=Serving\nERRNO=0"
+}
+
 func (n *systemdNotifier) stopping() {
 	n.send(daemon.SdNotifyStopping + "\nSTATUS=Completing pending requests")
 }

@@ -1,4 +1,4 @@
-// Package supervision checks that groups continue when a sidecar fails. Kafka does not notice that, so the drop-ins in
+// Package supervision checks that groups continue when a sidecar fails. Kafka does not notice that, so the guard in
 // packaging/sidecar and the probes in packaging/helm/examples stop the sidecar's broker.
 //
 //	go test ./test/faults/supervision                        the intervals in these files add up to at most 15 s

@@ -23,9 +23,9 @@ func expectShortPause(t *testing.T, fault string, untilStop time.Duration) {
 	}
 }
 
-// TestIntervalsOfUnits needs only one case, because systemd notices an exit or a shutdown at once.
+// TestIntervalsOfUnits covers a sidecar that starts again. Package guard tests how long a broker waits for one that does not.
 func TestIntervalsOfUnits(t *testing.T) {
-	expectShortPause(t, "hangs", unitDuration(t, "WatchdogSec")+unitDuration(t, "TimeoutAbortSec"))
+	expectShortPause(t, "hangs", unitDuration(t, "WatchdogSec")+unitDuration(t, "TimeoutAbortSec")+unitDuration(t, "RestartSec"))
 }
 
 // detection returns the longest time from a fault until the probe has failed.

@@ -5,6 +5,7 @@ package supervision
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -32,12 +33,14 @@ func TestSystemd(t *testing.T) {
 	}
 	r, victim := newTrial(s, all), all[0].(*manager)
 	r.failSidecar()
+	broker := victim.show("InvocationID", "kafka")
 	r.step("the operator restarts the sidecar", func() { victim.systemctl("restart", "kcoord") })
+	if victim.show("InvocationID", "kafka") != broker {
+		t.Error("the restart of the sidecar has restarted the broker")
+	}
 	r.step("the operator stops the sidecar", func() {
 		victim.systemctl("stop", "kcoord")
-		if victim.brokerRuns() {
-			t.Error("the broker runs without its sidecar")
-		}
+		rig.Await(t, "the broker to stop", func() bool { return !victim.brokerRuns() })
 		r.awaitCommits()
 		victim.systemctl("start", "kcoord")
 	})
@@ -72,13 +75,18 @@ func startManager(t *testing.T, h *host) *manager {
 	}
 	for name, text := range map[string]string{
 		"default.target": "[Unit]\n", "basic.target": "[Unit]\n",
-		"kafka.service":              run(h.broker) + "Restart=on-failure\n",
-		"kcoord.service":             sandbox.ReplaceAllString(read(t, packaging+"kcoord.service"), ""),
-		"kcoord.socket":              "[Socket]\nListenStream=" + h.addresses["9092"] + "\n",
-		"kcoord.service.d/test.conf": run(h.sidecar),
+		"kafka.service":                    run(h.broker) + "Restart=on-failure\n",
+		"kcoord.service":                   sandbox.ReplaceAllString(read(t, packaging+"kcoord.service"), ""),
+		"kcoord.socket":                    "[Socket]\nListenStream=" + h.addresses["9092"] + "\n",
+		"kcoord.service.d/test.conf":       run(h.sidecar),
+		"kcoord-guard.service":             sandbox.ReplaceAllString(read(t, packaging+"sidecar/kcoord-guard.service"), ""),
+		"kcoord-guard.service.d/test.conf": run([]string{rig.Executable(t), "guard"}) + "Environment=PATH=" + m.dir + "\n",
 	} {
 		write(t, filepath.Join(units, name), text)
 	}
+	systemctl, err := exec.LookPath("systemctl")
+	rig.Check(t, err)
+	rig.Check(t, os.WriteFile(filepath.Join(m.dir, "systemctl"), []byte("#!/bin/sh\nexec "+systemctl+" --user \"$@\"\n"), 0o755)) // for the guard
 	t.Cleanup(func() {
 		if text, _ := os.ReadFile(log); t.Failed() {
 			t.Logf("the log of host %d ends with:\n%s", h.index, text[max(0, len(text)-8000):])

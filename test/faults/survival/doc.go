@@ -96,7 +96,7 @@
 //   - After a give-back, groups may pause 8 s longer, because their members must join again (initialRebalanceDelay).
 //   - In cut-off, applications may pause for 45 s (cutOffLimit). They must find the new leader while the fault lasts. The
 //     control's fault ends after 11.5 s, because clients can stay stuck on the broker until it ends.
-//   - If a sidecar dies or is cut off, the test stops its broker, as the drop-ins for systemd do.
+//   - If a sidecar dies or is cut off, the test stops its broker, as kcoord guard does.
 //   - The loops of aiokafka, kafkajs and kafka-go are exempt from the member check (kcoordSettings).
 //   - aiokafka's client id begins with "aiokafka-". Otherwise kcoord does not guard it against late requests.
 //   - TestNamesOfTheBroker leaves out kafkajs.

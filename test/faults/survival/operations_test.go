@@ -23,7 +23,7 @@ var transfer = operation{"transfer", func(s *workload) {
 	s.awaitApps(outageLimit)
 }, "election"}
 
-// killLeader stops a sidecar's broker too, as the drop-ins for systemd do.
+// killLeader stops a sidecar's broker too, as kcoord guard does if the sidecar stays dead.
 var killLeader = operation{"kill", func(s *workload) {
 	if s.Kcoord == nil {
 		s.victimBroker().Kill()

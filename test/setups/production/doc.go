@@ -7,7 +7,7 @@
 // and ACLs. kcoord comes from the deb, and an ordinary user types the commands. Other tests repeat the roll-out on
 // other clusters, or begin with sidecars on a port of their own.
 // TestChangingBrokers goes on with docs/operate/brokers.md, and asks a Prometheus for its alerts.
-// TestDropIns boots one machine, whose broker is a stand-in.
+// TestGuard boots one machine, whose broker is a stand-in.
 // The tests need root on Debian, and systemd, sudo, ip, ss, curl, OpenSSL 3, Prometheus and promtool.
 // Only scp is a stand-in.
 //

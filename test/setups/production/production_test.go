@@ -189,7 +189,7 @@ func (o *operator) checkUpgrade() {
 // checkEarlyRemoval removes the package while a broker is tied to it.
 func (o *operator) checkEarlyRemoval() {
 	out := rig.Output(o.t, o.site.machines[0].command(o.t.Context(), "! sudo apt remove --yes kcoord && sudo systemctl is-active kafka"))
-	if !strings.Contains(out, "kafka.service would stop with kcoord") || strings.Contains(out, "the old version still runs") {
+	if !strings.Contains(out, "kafka.service needs kcoord") || strings.Contains(out, "the old version still runs") {
 		o.t.Errorf("the refusal is unclear:\n%s", out)
 	}
 }

@@ -78,7 +78,7 @@ func TestFromOwnPort(t *testing.T) {
 			sudo sed -i 's|CLIENT://:9093|CLIENT://127.0.0.1:19093|; s/:9193/:9093/; s/CLIENT:SASL_SSL/CLIENT:SASL_PLAINTEXT/' /etc/kafka/server.properties`
 	)
 	restartAfter := func(edits string) []section {
-		return []section{{"edit and restart", []block{{{"each", edits, "…"}, {"each", "sudo systemctl restart kcoord; kcoord wait", "…Ready…"}}}}}
+		return []section{{"edit and restart", []block{{{"each", edits, "…"}, {"each", "sudo systemctl restart kcoord kafka; kcoord wait", "…Ready…"}}}}}
 	}
 	prepare(t)
 	rig.Isolate(t, func(network *rig.Network) {

@@ -45,9 +45,8 @@ func (p *Plan) findQuorum(ctx context.Context) error {
 	return nil
 }
 
-// awaitsMove reports whether init must leave kcoord stopped on a machine that joins a running quorum. Starting kcoord would also
-// start the stopped broker. kcoord already coordinates this cluster, so the broker must not serve clients until its listeners
-// have moved to loopback, behind kcoord.
+// awaitsMove reports whether init must leave kcoord stopped on a machine that joins a running quorum. Its broker must not serve
+// clients before it has moved behind kcoord, and the check of the settings needs that broker. kcoord then starts with the broker.
 func (p *Plan) awaitsMove() bool {
 	return p.node.joined != nil && !p.brokers.isActive() && !p.service.isActive()
 }

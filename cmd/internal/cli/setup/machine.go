@@ -16,6 +16,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -75,19 +76,14 @@ func run(ctx context.Context, as *syscall.Credential, out io.Writer, command ...
 	return strings.TrimSpace(output.String()), nil
 }
 
-const kcoordUnit = "kcoord.service"
+const kcoordUnit = guard.SidecarUnit
 
 // unit has the properties of a unit of systemd.
 type unit map[string]string
 
 func (m Machine) unit(ctx context.Context, name string) (unit, error) {
-	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,User,DynamicUser,MainPID,BindsTo", "--", name)
-	u := unit{}
-	for line := range strings.Lines(text) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		u[key] = value
-	}
-	return u, err
+	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,User,DynamicUser,MainPID,Wants", "--", name)
+	return guard.Properties(text), err
 }
 
 func (u unit) isActive() bool { return u["ActiveState"] == "active" }

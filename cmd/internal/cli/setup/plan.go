@@ -15,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -337,8 +338,8 @@ func (p *Plan) install(f file) {
 	}})
 }
 
-// planService starts kcoord, and ties the broker to it.
-func (p *Plan) planService(context.Context) error {
+// planService starts kcoord and the guard of its broker.
+func (p *Plan) planService(ctx context.Context) error {
 	kcoord := []string{p.machine.program, "check", "--config", p.paths.own(settingsFile)}
 	if !p.awaitsMove() && (p.steps != nil || !p.isFormatted || !p.service.isActive()) { // kcoord check needs a running broker
 		p.command("Check the settings, the account and the brokers.", p.kcoord, "correct what has failed (`kcoord rights` prints the commands for all rights)", kcoord)
@@ -357,24 +358,28 @@ func (p *Plan) planService(context.Context) error {
 	}
 	reload := []string{"systemctl", "daemon-reload"}
 	before := len(p.changed)
-	p.installDropIns(kcoordUnit) // must come before kcoord's start, because systemd reads the drop-ins then
+	p.installUnits(kcoordUnit + ".d/*") // must come before kcoord's start, because systemd reads the drop-ins then
 	switch isEnabled := p.service["UnitFileState"] == "enabled"; {
 	case p.awaitsMove() && !isEnabled:
 		p.command("Enable kcoord.", nil, "correct that", reload, []string{"systemctl", "enable", kcoordUnit})
 	case !p.awaitsMove() && (!isEnabled || !p.service.isActive()):
 		p.command("Enable and start kcoord.", nil, "see `journalctl -u kcoord`", reload, []string{"systemctl", "enable", "--now", kcoordUnit})
 	}
-	// Check that kcoord is still running before the broker's unit is bound to it with BindsTo=. If kcoord were inactive, systemd
-	// would stop the broker.
-	isTied := slices.Contains(strings.Fields(p.brokers["BindsTo"]), kcoordUnit)
+	// Check that kcoord is still running before the guard starts. Otherwise the guard would stop the broker.
+	isTied := slices.Contains(strings.Fields(p.brokers["Wants"]), guard.Unit)
 	if !isTied && !p.awaitsMove() {
 		p.command("", nil, "see `journalctl -u kcoord`", []string{"systemctl", "is-active", kcoordUnit})
 	}
-	p.installDropIns(packagedUnit)
-	if !isTied || len(p.changed) > before {
-		p.command("Let "+p.brokers["Id"]+" stop and start with kcoord.", nil, "correct that", reload)
+	p.installUnits(guard.Unit)
+	p.installUnits(packagedUnit + ".d/*")
+	running, err := p.machine.unit(ctx, guard.Unit)
+	switch hasChanged := !isTied || len(p.changed) > before; {
+	case hasChanged && p.awaitsMove():
+		p.command("Let "+p.brokers["Id"]+" start kcoord and its guard.", nil, "correct that", reload)
+	case !p.awaitsMove() && (hasChanged || !running.isActive()):
+		p.command("Start the guard, which stops "+p.brokers["Id"]+" if kcoord stays away.", nil, "correct that", reload, []string{"systemctl", "restart", guard.Unit})
 	}
-	return nil
+	return err
 }
 
 // restoreOnFailure makes a step write the earlier files back if it fails. Otherwise a node that was working could restart with
@@ -414,14 +419,17 @@ func (p *Plan) command(text string, as *syscall.Credential, advice string, comma
 // packagedUnit is the name by which the packaged drop-in files refer to the broker's systemd unit.
 const packagedUnit = "kafka.service"
 
-func (p *Plan) installDropIns(unit string) {
+// installUnits installs the packaged files for systemd that match a pattern.
+func (p *Plan) installUnits(pattern string) {
 	rename := strings.NewReplacer(packagedUnit, p.brokers["Id"]).Replace
-	folder := os.DirFS(filepath.Join(p.paths.dropIns, unit+".d"))
-	entries, err := fs.ReadDir(folder, ".")
-	p.err = cmp.Or(p.err, err)
-	for _, e := range entries {
-		text, err := fs.ReadFile(folder, e.Name())
+	folder := os.DirFS(p.paths.dropIns)
+	names, _ := fs.Glob(folder, pattern) // the patterns are valid
+	if len(names) == 0 {
+		p.err = cmp.Or(p.err, usererror.Errorf("%s has no %s: install kcoord's deb or rpm again", p.paths.dropIns, pattern))
+	}
+	for _, name := range names {
+		text, err := fs.ReadFile(folder, name)
 		p.err = cmp.Or(p.err, err)
-		p.install(file{filepath.Join(p.paths.units, rename(unit)+".d", e.Name()), []byte(rename(string(text))), -1, -1, 0o644})
+		p.install(file{filepath.Join(p.paths.units, rename(name)), []byte(rename(string(text))), -1, -1, 0o644})
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
@@ -42,15 +43,15 @@ type site struct {
 	options Options
 	ca      *ssltest.CA
 
-	brokerGroup                uint32 // a member can read the broker's files
-	brokerUser                 string
-	members                    map[string]bool
-	isRunning, isTied          bool
-	isBrokerStopped, isEnabled bool
-	quorum                     *quorumsetup.Running // on the other machines
-	asked                      []string
-	failing                    string   // commands with this text fail
-	calls                      []string // the commands that change or check something
+	brokerGroup                  uint32 // a member can read the broker's files
+	brokerUser                   string
+	members                      map[string]bool
+	isRunning, isGuarded, isTied bool
+	isBrokerStopped, isEnabled   bool
+	quorum                       *quorumsetup.Running // on the other machines
+	asked                        []string
+	failing                      string   // commands with this text fail
+	calls                        []string // the commands that change or check something
 }
 
 func newSite(t *testing.T) *site {
@@ -62,6 +63,7 @@ func newSite(t *testing.T) *site {
 	for to, from := range map[string]string{
 		"/etc/kcoord/kcoord.yaml":                               "linux/kcoord.yaml",
 		"/usr/share/kcoord/sidecar/kafka.service.d/kcoord.conf": "sidecar/kafka.service.d/kcoord.conf",
+		"/usr/share/kcoord/sidecar/kcoord-guard.service":        "sidecar/kcoord-guard.service",
 		"/usr/share/kcoord/sidecar/kcoord.service.d/kafka.conf": "sidecar/kcoord.service.d/kafka.conf",
 	} {
 		write(t, root+to, read(t, "../../../../packaging/"+from))
@@ -109,7 +111,9 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 		return "", fs.ErrPermission
 	case command[1] == "show" && last == "broker":
 		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + map[bool]string{false: "ActiveState=active\n"}[s.isBrokerStopped] +
-			map[bool]string{true: "BindsTo=kcoord.service"}[s.isTied], nil
+			map[bool]string{true: "Wants=kcoord.service kcoord-guard.service"}[s.isTied], nil
+	case command[1] == "show" && last == guard.Unit:
+		return map[bool]string{true: "ActiveState=active"}[s.isGuarded], nil
 	case command[1] == "show" && s.isEnabled && !s.isRunning && last == kcoordUnit:
 		return "UnitFileState=enabled", nil
 	case command[1] == "show":
@@ -132,8 +136,10 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 		}
 	case command[1] == "daemon-reload":
 		s.isTied = firstFile(s.root+"/etc/systemd/system/broker.service.d/kcoord.conf") != ""
-		if s.isTied && !s.isRunning && !s.isBrokerStopped {
-			s.Error("systemd stops the broker")
+	case command[1] == "restart":
+		s.isGuarded = true
+		if !s.isTied || !s.isRunning {
+			s.Error("the guard exits, or stops the broker")
 		}
 	}
 	return "", nil
@@ -220,6 +226,7 @@ func TestFirstRun(t *testing.T) {
 		"gpasswd --add kcoord", "gpasswd --add operator", "kcoord check --config /etc/kcoord/kcoord.yaml",
 		"kcoord storage format --config /etc/kcoord/kcoord.yaml --cluster-id=kcoord --auto",
 		"systemctl daemon-reload", "systemctl enable --now kcoord.service", "systemctl is-active kcoord.service", "systemctl daemon-reload",
+		"systemctl restart kcoord-guard.service",
 	}
 	if !slices.Equal(s.calls, want) || !s.isTied || read(t, s.options.Properties) != properties {
 		t.Errorf("init has run %q", s.calls)
@@ -233,8 +240,8 @@ func TestFirstRun(t *testing.T) {
 			t.Errorf("%s has the mode %q, want %s", path, got, mode)
 		}
 	}
-	if text := files["/etc/systemd/system/kcoord.service.d/kafka.conf"]; !strings.Contains(text, "broker.service") || strings.Contains(text, "kafka.service") {
-		t.Errorf("the drop-in names another unit:\n%s", text)
+	if text := files["/etc/systemd/system/kcoord-guard.service"]; !strings.Contains(text, "broker.service") || strings.Contains(text, "kafka.service") {
+		t.Errorf("the guard names another unit:\n%s", text)
 	}
 	if c := s.load(); c.BrokerUser != "root" || c.Account.SASL.Password != "ACCOUNT-SECRET" || c.Listeners[0].SSL.KeystorePassword != "STORE-SECRET" {
 		t.Errorf("kcoord has the settings %+v", c)
@@ -261,6 +268,21 @@ func TestLaterRunsChangeNothing(t *testing.T) {
 		if plan, next, err := s.changesNothing(); err != nil || next != want || !strings.Contains(plan, "Nothing needs to change.") {
 			t.Errorf("after %s: %v\n%s%s", lines, err, plan, next)
 		}
+	}
+}
+
+// Release 0.8.0 has bound the broker to kcoord, and has installed no guard.
+func TestGuardReplacesTheOldDropIns(t *testing.T) {
+	s := newSite(t)
+	packaged, installed := s.root+"/usr/share/kcoord/sidecar/kafka.service.d/kcoord.conf", s.root+"/etc/systemd/system/broker.service.d/kcoord.conf"
+	current := read(t, packaged)
+	write(t, packaged, "[Unit]\nBindsTo=kcoord.service\n")
+	s.mustInit()
+	write(t, packaged, current)
+	s.isTied, s.isGuarded = false, false
+	s.mustInit()
+	if read(t, installed) != current || !s.isGuarded || slices.ContainsFunc(s.calls, func(c string) bool { return strings.Contains(c, "enable") }) {
+		t.Errorf("init has run %q, and the drop-in is:\n%s", s.calls, read(t, installed))
 	}
 }
 
