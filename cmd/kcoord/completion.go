@@ -123,7 +123,7 @@ func storedNames(argument string, words []string) (names []string) {
 		}
 	}
 	var a cli.AdminFlags
-	if _, err := kong.Must(&a, kong.Vars{"admin": cli.DefaultAdmin}).Parse(flags); err != nil { // also reads the environment
+	if _, err := kong.Must(&a, kong.Vars{"admin": cli.InstalledAdmin()}).Parse(flags); err != nil { // also reads the environment
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)

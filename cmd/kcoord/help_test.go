@@ -48,7 +48,7 @@ func TestHelpExamples(t *testing.T) {
 const commandsIntro = "<!-- Generated from the help: go test ./cmd/kcoord -run TestCommandsPage -update -->\n" +
 	"# Commands\n\n" +
 	"`kcoord help --all` lists these commands, and `kcoord help COMMAND` shows the flags of one.\n\n" +
-	"Most commands call the admin API of a running kcoord, at `127.0.0.1:9094`. Name another address with `--admin`, `KCOORD_ADMIN` or\n" +
+	"Most commands call the admin API of a running kcoord, at the address in `/etc/kcoord/kcoord.yaml`, or else at `127.0.0.1:9094`. Name another address with `--admin`, `KCOORD_ADMIN` or\n" +
 	"`--config FILE`. The first of these wins. Commands for several groups or transactional ids take `--pattern REGEXP`.\n" +
 	"In the examples, `billing` is a group, `orders` is a topic, and `billing-1` is a transactional id.\n"
 

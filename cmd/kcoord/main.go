@@ -70,7 +70,7 @@ func main() {
 
 func newParser() *kong.Kong {
 	options := append(slices.Concat(argumentTypes, helpOptions), kong.Name("kcoord"), kong.PostBuild(addAliases),
-		kong.Vars{"admin": cli.DefaultAdmin, "version": versionText()})
+		kong.Vars{"admin": cli.InstalledAdmin(), "version": versionText()})
 	return kong.Must(&commands{}, options...)
 }
 

@@ -5,11 +5,28 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
+
+// InstalledAdmin returns where commands expect the admin API: at the address in the settings of kcoord's service, or at DefaultAdmin if
+// this user can read no such address.
+var InstalledAdmin = sync.OnceValue(func() string { return adminIn("/etc/kcoord/kcoord.yaml") })
+
+func adminIn(file string) string {
+	if c, err := config.LoadAdmin(config.Sources{YAML: file, MayLackProperties: true}); err == nil && hasFixedPort(c.Admin) {
+		return dialAddress(c.Admin)
+	}
+	return DefaultAdmin
+}
+
+func hasFixedPort(address string) bool {
+	_, port, _ := net.SplitHostPort(address)
+	return port != "" && port != "0"
+}
 
 // AdminOf returns the AdminFlags that reach the kcoord which runs with the settings c. It is for commands that have no admin
 // flags of their own. The credentials come from the environment. From now on, Advice uses these flags.
@@ -35,7 +52,7 @@ func (a *AdminFlags) readConfig() error {
 	if err != nil {
 		return usererror.Mark(err)
 	}
-	if _, port, _ := net.SplitHostPort(c.Admin); port == "" || port == "0" { // do not fall back to the default address, where another kcoord may listen
+	if !hasFixedPort(c.Admin) { // do not fall back to the default address, where another kcoord may listen
 		return usererror.Errorf("%s does not set admin to a fixed address: set it there, or name the address with --admin", a.Config)
 	}
 	PrintWarnings(c.Warnings)

@@ -26,7 +26,7 @@ import (
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
-// DefaultAdmin is where commands expect the admin API, and where kcoord dev opens it.
+// DefaultAdmin is where kcoord dev opens the admin API. Commands expect it there too, unless InstalledAdmin differs.
 const DefaultAdmin = "127.0.0.1:9094"
 
 // AdminFlags are the flags of all commands that call the admin API of a running kcoord. A command that supports only one output

@@ -45,7 +45,7 @@ func (a *AdminFlags) connectionFlags() string {
 	}
 	add("--config", a.Config, "")
 	if a.Config == "" {
-		add("--admin", a.Admin, cmp.Or(os.Getenv("KCOORD_ADMIN"), DefaultAdmin))
+		add("--admin", a.Admin, cmp.Or(os.Getenv("KCOORD_ADMIN"), InstalledAdmin()))
 	} else if a.hasAdminFlag {
 		add("--admin", a.Admin, "")
 	}

@@ -141,6 +141,8 @@ type Sources struct {
 	// accepts an unquoted YAML value that begins with *. Refusing them would keep a sidecar from starting, and so keep its broker
 	// down.
 	MustStart bool
+	// MayLackProperties ignores a properties file that cannot be read. An operator may read kcoord's file, but not the broker's.
+	MayLackProperties bool
 }
 
 // Load reads all settings and checks them.
@@ -262,7 +264,7 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 		})
 	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
-	if err != nil {
+	if err != nil && !sources.MayLackProperties {
 		return nil, client, "", err
 	}
 	followReferences(yaml, properties)

@@ -110,7 +110,7 @@ func (p *Plan) PrintNextSteps(w io.Writer) {
 		fmt.Fprintln(w, " ", wait)
 	}
 	if p.node.admin != adminPort {
-		fmt.Fprintf(w, "\nThe broker has port %d, so each shell needs this line for kcoord's commands:\n\n  export KCOORD_ADMIN=127.0.0.1:%d\n", adminPort, p.node.admin)
+		fmt.Fprintf(w, "\nAfter your next login, kcoord's commands find port %d in %s, and need no --admin.\n", p.node.admin, p.paths.own(settingsFile))
 	}
 }
 

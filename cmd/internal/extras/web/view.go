@@ -182,7 +182,7 @@ func flagsFor(a httpaccess.Access, r *http.Request) string {
 	switch address := addressFor(a, r); {
 	case a.TLS != nil:
 		return shell.Command("--admin %s --tls-fingerprint %s", address, cli.Fingerprint(a.Certificate()))
-	case address != cli.DefaultAdmin:
+	case address != cli.DefaultAdmin, address != cli.InstalledAdmin(): // the visitor may be unable to read the installed settings
 		return shell.Command("--admin %s", address)
 	}
 	return ""
