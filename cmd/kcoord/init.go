@@ -13,7 +13,7 @@ import (
 )
 
 type initCommand struct {
-	Nodes []string `required:"" placeholder:"HOST" help:"The machines of all brokers, in the same order everywhere. The first three vote in the quorum, or the first five if there are that many. Run the command last on the first machine."`
+	Nodes []string `placeholder:"HOST" help:"The machines of all brokers, in the same order everywhere. The first three vote in the quorum, or the first five if there are that many. Run the command last on the first machine."`
 	Join  bool     `help:"Add or replace a machine, and fail unless the quorum answers. --nodes then needs only this machine and some that run."`
 	CA    string   `name:"ca" placeholder:"FILE" help:"PEM file with the authority of the brokers' certificates."`
 
@@ -21,18 +21,18 @@ type initCommand struct {
 	AccountPasswordFile string `placeholder:"FILE" help:"With SASL: file with the account's password. Without it, the first run asks."`
 	AccountCertificate  string `placeholder:"FILE" help:"With mutual TLS: PEM file with the account's certificate and key."`
 
-	Properties string `default:"/etc/kafka/server.properties" placeholder:"FILE" help:"The broker's settings (default: ${default})."`
-	Unit       string `default:"kafka.service" placeholder:"NAME" help:"The broker's unit in systemd (default: ${default})."`
+	Properties string `placeholder:"FILE" help:"The broker's settings (default: /etc/kafka/server.properties)."`
+	Unit       string `placeholder:"NAME" help:"The broker's unit in systemd (default: kafka.service)."`
 	cli.ChangeFlags
 
 	QuorumPort int    `group:"Rarely needed:" placeholder:"PORT" help:"Port of the quorum, the same on all machines (default: 9096, unless the broker uses it)."`
-	ClusterID  string `group:"Rarely needed:" default:"kcoord" placeholder:"ID" help:"Id of the quorum, the same on all machines (default: ${default})."`
+	ClusterID  string `group:"Rarely needed:" placeholder:"ID" help:"Id of the quorum, the same on all machines (default: kcoord)."`
 }
 
 // Help implements kong.HelpProvider.
 func (*initCommand) Help() string {
 	return "Run it with sudo, in a folder with node.pem and quorum-ca.pem. It writes kcoord's settings, starts kcoord, and prints the broker's new lines. " +
-		"It neither edits server.properties nor restarts the broker. Run it again to continue after an error, or to install a renewed certificate."
+		"It neither edits server.properties nor restarts the broker. Run it again to continue after an error, or to install a renewed certificate. It remembers its flags."
 }
 
 // Run shows the plan, and applies it if the operator agrees.

@@ -120,7 +120,7 @@ func (o *operator) checkRenewal() {
 	state := func() string { return rig.Output(o.t, m.command(o.t.Context(), "sudo sh -c '"+script+"'")) }
 	before := state()
 	o.run(nil, command{script: "./certificates.sh kafka1.example.com; scp kafka1.pem kafka1:", output: "…"})
-	o.run(m, command{script: "sudo kcoord init --nodes kafka1.example.com,kafka2.example.com,kafka3.example.com --ca /etc/kafka/ca.crt --yes", output: "…"})
+	o.run(m, command{script: "sudo kcoord init --yes", output: "…"})
 	o.run(m, command{script: "sudo cmp kafka1.pem /etc/kcoord/node.pem"})
 	if after := state(); after != before {
 		o.t.Errorf("a second kcoord init has changed\n%s\nto\n%s", before, after)

@@ -79,6 +79,13 @@ type record struct {
 	Lines      []line              `json:"lines"`
 	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
 	Joined     *joined             `json:"joined,omitempty"`
+
+	// These are the flags of the latest run. The files that the other flags name are installed, and need not be given again.
+	Nodes      []string `json:"nodes,omitempty"`
+	Join       bool     `json:"join,omitempty"`
+	Properties string   `json:"properties,omitempty"`
+	Unit       string   `json:"unit,omitempty"`
+	ClusterID  string   `json:"clusterId,omitempty"`
 }
 
 func readRecord(at paths) (r record, _ error) {

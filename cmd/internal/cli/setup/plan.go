@@ -103,6 +103,9 @@ func (p *Plan) readMachine(ctx context.Context) (err error) {
 	if p.record, err = readRecord(p.paths); err != nil {
 		return err
 	}
+	if err := p.rememberFlags(); err != nil {
+		return err
+	}
 	if p.service, err = p.machine.unit(ctx, kcoordUnit); err != nil {
 		return err
 	}
@@ -124,6 +127,21 @@ func (p *Plan) readMachine(ctx context.Context) (err error) {
 	return err
 }
 
+// rememberFlags completes the options with those of the latest run and with the defaults. It records the result for the next run.
+func (p *Plan) rememberFlags() (err error) {
+	o, r := &p.options, &p.record
+	if len(o.Nodes) > 0 {
+		r.Nodes, r.Join = o.Nodes, o.Join
+	}
+	if len(r.Nodes) == 0 {
+		return usererror.Errorf("name the machines of the brokers with --nodes, for example --nodes kafka1,kafka2,kafka3")
+	}
+	r.Properties, err = filepath.Abs(cmp.Or(o.Properties, r.Properties, "/etc/kafka/server.properties"))
+	r.Unit, r.ClusterID, r.QuorumPort = cmp.Or(o.Unit, r.Unit, packagedUnit), cmp.Or(o.ClusterID, r.ClusterID, "kcoord"), cmp.Or(o.QuorumPort, r.QuorumPort)
+	o.Nodes, o.Join, o.Properties, o.Unit, o.ClusterID = r.Nodes, o.Join || r.Join, r.Properties, r.Unit, r.ClusterID
+	return err
+}
+
 // checkEarlierSetUp refuses a machine on which kcoord was set up without init.
 func (p *Plan) checkEarlierSetUp(ctx context.Context) error {
 	path := p.paths.own(settingsFile)
@@ -142,10 +160,7 @@ func (p *Plan) checkEarlierSetUp(ctx context.Context) error {
 }
 
 func (p *Plan) readBroker(context.Context) error {
-	path, err := filepath.Abs(p.options.Properties)
-	if err != nil {
-		return err
-	}
+	path := p.options.Properties
 	if firstFile(path) == "" {
 		return usererror.Errorf("%s does not exist: name the broker's file with --properties", path)
 	}
@@ -157,7 +172,6 @@ func (p *Plan) readBroker(context.Context) error {
 	if p.broker, err = readBroker(file, p.machine.names[0]); err != nil {
 		return err
 	}
-	p.record.QuorumPort = cmp.Or(p.options.QuorumPort, p.record.QuorumPort)
 	joins := p.options.Join || (p.isFormatted && p.record.Joined != nil)
 	p.node, err = newNode(p.broker, list(strings.Join(p.options.Nodes, ",")), slices.Clone(p.machine.names), p.record.QuorumPort, joins)
 	p.node.brokerUser = nameOrID(cmp.Or(p.brokers["User"], "root"), p.brokerUser.Uid)

@@ -257,10 +257,11 @@ func TestLaterRunsChangeNothing(t *testing.T) {
 	s := newSite(t)
 	s.options.QuorumPort = 7000
 	_, first := s.mustInit()
-	s.options.CA, s.options.AccountPasswordFile, s.options.QuorumPort = "", "", 0
+	properties := s.options.Properties
+	s.options = Options{} // init remembers its flags
 	os.RemoveAll(s.root + "/home/operator")
 	for _, lines := range []string{tokensFile, moveFile, backFile} { // the first is empty
-		s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/"+lines))
+		s.appendTo(properties, read(t, s.root+"/etc/kcoord/"+lines))
 		want := first
 		if lines == moveFile {
 			want = afterMove(first)
