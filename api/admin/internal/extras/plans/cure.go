@@ -110,11 +110,10 @@ func (pl *Planner) PlanCure(ctx context.Context, req *Cure) (*CurePlan, error) {
 		plan.TransactionalIDs = append(plan.TransactionalIDs, p.TransactionalID)
 	}
 	plan.Warnings = cureWarnings(req, g, slices.Sorted(maps.Keys(inputs)), mayBeAhead)
-	if g.inUse != nil {
-		plan.NextSteps = []string{"Keep the refused producer stopped, or give it a group of its own."}
-		return plan, nil
+	plan.NextSteps = []string{"Keep the refused producer stopped, or give it a group of its own."}
+	if g.inUse == nil {
+		plan.NextSteps, err = pl.stepsAfterCure(req.Group)
 	}
-	plan.NextSteps, err = pl.stepsAfterCure(req.Group)
 	if isStreams := g.Record.IsGuarded && !g.Record.HasConsumers; mayBeAhead && req.Choice != Keep && !isStreams {
 		plan.NextSteps = slices.Insert(plan.NextSteps, 0, "Set enable.auto.commit=false in the application.")
 	}
