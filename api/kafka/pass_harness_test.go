@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/rs/zerolog"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -51,6 +53,9 @@ func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) 
 		a := ownership.Answer{Owner: ownership.Kcoord}
 		if strings.HasPrefix(q.ID, "broker") && !o.isTaken.Load() {
 			a = ownership.Answer{Owner: ownership.Broker, Stamp: ownership.Stamp(o.stamp.Load())}
+			if use := q.Offsets; q.ID == "broker-refused" && use != nil && slices.Contains(use.Topics, ownership.UsedTopic{Name: "t"}) {
+				a = ownership.Answer{Refusal: map[bool]int16{true: kerr.UnknownMemberID.Code, false: kerr.CoordinatorLoadInProgress.Code}[use.IsCommit]}
+			}
 		} else if strings.HasPrefix(q.ID, "unknown") {
 			a = ownership.Answer{}
 		}

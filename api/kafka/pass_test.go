@@ -407,3 +407,21 @@ func TestJoinIsAnnouncedBeforeItIsForwarded(t *testing.T) {
 		t.Errorf("the response is not the broker's: %+v", resp)
 	}
 }
+
+// A guarded group that needs a cure keeps consumers away from the broker's offsets, but not tools.
+func TestRefusedGroupOfTheBrokerIsNotForwarded(t *testing.T) {
+	s := newPassServer(t, passOptions{change: func(o *Options) { o.fetchWait = 1 }})
+	commit := &kmsg.OffsetCommitRequest{Group: "broker-refused", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)},
+	}}
+	if resp := do[kmsg.Response](s.client(), 8, commit); !hasCode(resp, kerr.UnknownMemberID) {
+		t.Errorf("a plain commit gets %+v", resp)
+	}
+	asked := kmsg.OffsetFetchRequestGroup{Group: "broker-refused", Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}}
+	for _, groups := range [][]kmsg.OffsetFetchRequestGroup{{asked}, {asked, {Group: "broker"}}} {
+		code := do[*kmsg.OffsetFetchResponse](s.client(), 8, &kmsg.OffsetFetchRequest{Groups: groups}).Groups[0].ErrorCode
+		if waits := code == kerr.CoordinatorLoadInProgress.Code; waits != (len(groups) == 1) {
+			t.Errorf("a request for %d groups gets the code %d", len(groups), code)
+		}
+	}
+}
