@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -53,7 +52,7 @@ func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) 
 		a := ownership.Answer{Owner: ownership.Kcoord}
 		if strings.HasPrefix(q.ID, "broker") && !o.isTaken.Load() {
 			a = ownership.Answer{Owner: ownership.Broker, Stamp: ownership.Stamp(o.stamp.Load())}
-			if use := q.Offsets; q.ID == "broker-refused" && use != nil && slices.Contains(use.Topics, ownership.UsedTopic{Name: "t"}) {
+			if use := q.Offsets; q.ID == "broker-refused" && use != nil && use.Topics[0].Name == "t" {
 				a = ownership.Answer{Refusal: map[bool]int16{true: kerr.UnknownMemberID.Code, false: kerr.CoordinatorLoadInProgress.Code}[use.IsCommit]}
 			}
 		} else if strings.HasPrefix(q.ID, "unknown") {
