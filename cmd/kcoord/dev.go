@@ -42,6 +42,7 @@ func (d *devCommand) Run(ctx context.Context) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(c.Data)) }()
 	}
+	cli.WarnOfInstalledAdmin(c)
 	const check = "kcoord status -o wide" // the command that messages suggest; kcoord check would need a separate broker
 	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, CheckCommand: check, StartBroker: startEmbedded})
 }

@@ -13,7 +13,7 @@ type watchCommand struct {
 	Upstream      *string  `placeholder:"HOST:PORT" help:"Addresses of one or more brokers, separated by commas."`
 	Data          *string  `placeholder:"DIR" help:"Data folder for the history."`
 	CommandConfig string   `placeholder:"FILE" help:"Properties file of a Kafka client, with its brokers and its SASL and TLS settings."`
-	Admin         *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API, which kcoord's commands use (default: ${admin})."`
+	Admin         *string  `placeholder:"HOST:PORT" help:"Address of the gRPC admin API, which kcoord's commands use (default: 127.0.0.1:9094)."`
 	HTTP          *string  `name:"http" placeholder:"HOST:PORT" help:"Address for the page, metrics and health checks (default: only the page, on a free port)."`
 	Properties    string   `placeholder:"FILE" help:"File with settings in Kafka's format."`
 	Config        string   `placeholder:"FILE" help:"File with settings in YAML."`
@@ -40,6 +40,7 @@ func (w *watchCommand) Run(ctx context.Context) error {
 	case c.Data == "":
 		return usererror.Errorf("set the data folder with --data DIR")
 	}
+	cli.WarnOfInstalledAdmin(c)
 	check := checkCommandFor("kcoord check --watch", &flags, w.Upstream, w.CommandConfig)
 	return server.Run(ctx, server.Options{Config: c, Load: load, Version: version, CheckCommand: check})
 }

@@ -10,6 +10,9 @@ if [ -e /etc/systemd/system/kcoord.service ] && grep -q /usr/local/bin/kcoord /e
 fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
+  if [ -n "$(systemctl show --value --property=BoundBy kcoord.service)" ]; then
+    echo 'kcoord: a restart of kcoord still restarts the broker: first repeat your "kcoord init" command, without --account-password-file'
+  fi
   if systemctl --quiet is-active kcoord.service; then
     echo 'kcoord: the old version still runs: run "systemctl restart kcoord", in a quorum on one node at a time'
   elif systemctl --quiet is-active kcoord-watch.service; then

@@ -13,14 +13,34 @@ import (
 )
 
 // InstalledAdmin returns where commands expect the admin API: at the address in the settings of kcoord's service, or at DefaultAdmin if
-// this user can read no such address.
-var InstalledAdmin = sync.OnceValue(func() string { return adminIn("/etc/kcoord/kcoord.yaml") })
+// this user can read no such address. It is empty if those settings are malformed, because another kcoord may listen at DefaultAdmin.
+func InstalledAdmin() string {
+	address, _ := installedAdmin()
+	return address
+}
 
-func adminIn(file string) string {
-	if c, err := config.LoadAdmin(config.Sources{YAML: file, MayLackProperties: true}); err == nil && hasFixedPort(c.Admin) {
-		return dialAddress(c.Admin)
+var installedAdmin = sync.OnceValues(func() (string, error) { return adminIn("/etc/kcoord/kcoord.yaml") })
+
+func adminIn(file string) (string, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return DefaultAdmin, nil //nolint:nilerr // there is no such file, or it is not for this user
 	}
-	return DefaultAdmin
+	defer f.Close()
+	switch c, err := config.LoadAdmin(config.Sources{YAML: file, MayLackProperties: true}); {
+	case err != nil:
+		return "", usererror.Errorf("%w (or name kcoord's address with --admin)", err)
+	case hasFixedPort(c.Admin):
+		return dialAddress(c.Admin), nil
+	}
+	return DefaultAdmin, nil
+}
+
+// WarnOfInstalledAdmin warns if a server listens at DefaultAdmin, although the commands go elsewhere on this machine.
+func WarnOfInstalledAdmin(c config.Config) {
+	if c.Admin == DefaultAdmin && InstalledAdmin() != DefaultAdmin {
+		PrintWarnings([]string{"on this machine, commands go to the installed kcoord: to reach this one, add --admin " + DefaultAdmin})
+	}
 }
 
 func hasFixedPort(address string) bool {

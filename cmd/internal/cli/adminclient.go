@@ -100,6 +100,9 @@ func (a *AdminFlags) StreamAPI(ctx context.Context, f func(context.Context, API)
 	if err := a.readConfig(); err != nil {
 		return err
 	}
+	if _, err := installedAdmin(); err != nil && a.Admin == "" {
+		return err
+	}
 	if !IsHostPort(a.Admin) {
 		return usererror.Errorf("--admin %q: use the form HOST:PORT", a.Admin)
 	}

@@ -64,7 +64,7 @@ func TestIsolatedSidecar(t *testing.T) {
 	expectMessage("STATUS=Cut off")
 	expectMessage("READY=1\nSTATUS=Cut off")
 	leader.Kill()
-	expectMessage("ERRNO=0")
+	expectMessage("STATUS=Serving")
 	eventually(t, func() error { return probed.serves("/livez", "ok\n") })
 }
 

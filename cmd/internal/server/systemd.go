@@ -1,15 +1,15 @@
 package server
 
 import (
-	"fmt"
 	"net"
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
 )
 
 // systemdNotifier reports the state of the process to systemd (see sd_notify(3)). It does nothing if systemd did not
@@ -60,12 +60,12 @@ func (n *systemdNotifier) setIsolated(isIsolated bool) {
 	n.send(n.status())
 }
 
-// status returns the lines that systemctl shows. kcoord guard stops the broker if the error number is not 0.
+// status returns the line that systemctl shows, and that kcoord guard reads.
 func (n *systemdNotifier) status() string {
 	if n.isIsolated.Load() {
-		return fmt.Sprintf("STATUS=Cut off from its quorum\nERRNO=%d", syscall.EHOSTUNREACH)
+		return "STATUS=" + guard.CutOffStatus
 	}
-	return "STATUS=Serving\nERRNO=0"
+	return "STATUS=Serving"
 }
 
 func (n *systemdNotifier) stopping() {

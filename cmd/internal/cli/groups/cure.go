@@ -129,7 +129,7 @@ func (c *cureCommand) refuseToChoose(a *cli.AdminFlags, plan *adminpb.CurePlan) 
 	for _, change := range plan.GetChanges() {
 		records += max(change.GetCurrent()-change.GetNew(), 0)
 	}
-	note := "\nAnother commit may have moved the offsets past the refused records. Choose one of these:\n" +
+	note := "\nAn auto-commit or another instance may have moved the offsets past the refused records. Choose one of these:\n" +
 		fmt.Sprintf("  %s\n    Keeps the offsets, and can skip the refused records.\n", c.withChoice("--keep")) +
 		fmt.Sprintf("  %s\n    Applies this plan, which repeats up to %s.", c.withChoice("--go-back"), table.Count(records, "record"))
 	if c.ToDatetime == "" && !c.ToLatest {

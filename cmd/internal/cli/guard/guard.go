@@ -30,6 +30,10 @@ const (
 	SidecarUnit = "kcoord.service"
 )
 
+// CutOffStatus is the status that a sidecar gives systemd while its quorum works without it. The guard reads this text and not an
+// error number, because systemd forgets that number at a daemon-reload.
+const CutOffStatus = "Cut off from its quorum"
+
 // Interval is the time between two checks.
 const Interval = time.Second
 
@@ -61,10 +65,11 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 type guard struct {
 	broker string
 	// mark is a file that exists while the broker is down because of the guard. It outlasts a restart of the guard.
-	mark      string
-	systemctl func(ctx context.Context, args ...string) (string, error)
-	log       zerolog.Logger
-	health    health
+	mark       string
+	systemctl  func(ctx context.Context, args ...string) (string, error)
+	log        zerolog.Logger
+	health     health
+	wasRunning bool // the broker, after the previous check
 }
 
 var errUntied = errors.New("the broker's unit no longer wants the guard")
@@ -101,9 +106,12 @@ func (g *guard) check(ctx context.Context) error {
 	if !slices.Contains(strings.Fields(broker["Wants"]), Unit) {
 		return errUntied
 	}
-	r := reportOf(sidecar)
-	g.health.add(r)
 	isRunning := slices.Contains([]string{"active", "activating", "reloading"}, broker["ActiveState"])
+	if isRunning && !g.wasRunning { // while the broker was down, no client has waited for the sidecar
+		g.health.silence = 0
+	}
+	g.wasRunning = isRunning
+	g.health.add(reportOf(sidecar))
 	switch {
 	case isRunning && g.health.isLost():
 		g.log.Warn().Str("state", sidecar["ActiveState"]).Str("status", sidecar["StatusText"]).
@@ -134,7 +142,7 @@ func (g *guard) unmark() error {
 
 // show returns the properties of both units.
 func (g *guard) show(ctx context.Context) (sidecar, broker map[string]string, _ error) {
-	const wanted = "--property=ActiveState,Wants,MainPID,StatusErrno,StatusText,WatchdogTimestampMonotonic"
+	const wanted = "--property=ActiveState,Wants,MainPID,StatusText,WatchdogTimestampMonotonic"
 	text, err := g.systemctl(ctx, "show", wanted, "--", SidecarUnit, g.broker)
 	first, second, hasBoth := strings.Cut(text, "\n\n")
 	if err == nil && !hasBoth {
@@ -155,7 +163,7 @@ func Properties(text string) map[string]string {
 
 func reportOf(sidecar map[string]string) report {
 	micros, _ := strconv.ParseInt(sidecar["WatchdogTimestampMonotonic"], 10, 64) // 0 before the first report
-	code, _ := strconv.Atoi(sidecar["StatusErrno"])
 	isActive := sidecar["ActiveState"] == "active" || sidecar["ActiveState"] == "reloading"
-	return report{isActive: isActive, isCutOff: isActive && code != 0, process: sidecar["MainPID"], aliveAt: time.Duration(micros) * time.Microsecond}
+	isCutOff := isActive && sidecar["StatusText"] == CutOffStatus
+	return report{isActive: isActive, isCutOff: isCutOff, process: sidecar["MainPID"], aliveAt: time.Duration(micros) * time.Microsecond}
 }

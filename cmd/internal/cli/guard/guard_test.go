@@ -37,9 +37,9 @@ func (m *machine) systemctl(_ context.Context, args ...string) (string, error) {
 	case m.aliveAt == 0, m.sidecar != "frozen" && now-m.aliveAt >= 3*time.Second:
 		m.aliveAt = now
 	}
-	state, code := map[bool]string{true: "activating", false: "active"}[m.sidecar == "down"], map[bool]int{true: 113}[m.sidecar == "cut-off"]
-	return fmt.Sprintf("ActiveState=%s\nMainPID=%d\nStatusErrno=%d\nWatchdogTimestampMonotonic=%d\n\nActiveState=%s\nWants=%s\n",
-		state, m.process, code, m.aliveAt.Microseconds(), m.broker, m.wants), nil
+	state, status := map[bool]string{true: "activating", false: "active"}[m.sidecar == "down"], map[bool]string{true: CutOffStatus}[m.sidecar == "cut-off"]
+	return fmt.Sprintf("ActiveState=%s\nMainPID=%d\nStatusText=%s\nWatchdogTimestampMonotonic=%d\n\nActiveState=%s\nWants=%s\n",
+		state, m.process, status, m.aliveAt.Microseconds(), m.broker, m.wants), nil
 }
 
 func TestGuard(t *testing.T) {
@@ -58,7 +58,9 @@ func TestGuard(t *testing.T) {
 		"the guard restarts":               {"up 9s down 30s restart 21s up 1m", "stop at 25s, start at 76s"},
 		"an operator starts both":          {"up 9s down 30s up active 1m", "stop at 25s"},
 		"and then stops the broker":        {"up 9s down 30s up active 2s inactive 1m", "stop at 25s"},
-		"an operator starts it too early":  {"up 9s down 30s active 1m", "stop at 25s, stop at 40s"},
+		"an operator starts it too early":  {"up 9s down 30s active 1m", "stop at 25s, stop at 55s"},
+		"or while the sidecar is cut off":  {"up 9s cut-off 30s active 1m", "stop at 10s, stop at 40s"},
+		"a crash soon after maintenance":   {"up 9s inactive down 1m up active 2s down 1s up 1m", ""},
 		"systemd does not answer":          {"up 9s unknown 1m up 1m", ""},
 		"the broker is untied":             {"up 9s untie down 1m", ""},
 	} {

@@ -34,8 +34,8 @@ func (h *health) add(r report) {
 	h.latest, h.silence = r, min(max(h.silence, 0), Patience)
 }
 
-// isLost reports whether the broker must stop. A sidecar that has just started gets its chance, because an operator may have started
-// the broker with it. If it is frozen, the watchdog soon ends it.
+// isLost reports whether the broker must stop. A running sidecar is lost only if it is cut off, because it may just have restarted.
+// If it is frozen, the watchdog soon ends it.
 func (h *health) isLost() bool {
 	return h.silence == Patience && (!h.latest.isActive || h.latest.isCutOff)
 }

@@ -45,8 +45,8 @@ func (p *Plan) findQuorum(ctx context.Context) error {
 	return nil
 }
 
-// awaitsMove reports whether init must leave kcoord stopped on a machine that joins a running quorum. Its broker must not serve
-// clients before it has moved behind kcoord, and the check of the settings needs that broker. kcoord then starts with the broker.
+// awaitsMove reports whether init must leave kcoord stopped on a machine that joins a running quorum. kcoord check needs a running
+// broker, and this broker must stay down until it has moved behind kcoord. kcoord then starts with the broker.
 func (p *Plan) awaitsMove() bool {
 	return p.node.joined != nil && !p.brokers.isActive() && !p.service.isActive()
 }

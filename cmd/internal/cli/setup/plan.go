@@ -370,6 +370,9 @@ func (p *Plan) planService(ctx context.Context) error {
 		}
 		p.command(text, p.kcoord, "correct that", []string{p.machine.program, "storage", "format", "--config", p.paths.own(settingsFile), "--cluster-id=" + p.options.ClusterID, voters})
 	}
+	if slices.Contains(strings.Fields(p.brokers["BindsTo"]), kcoordUnit) && p.brokers["UnitFileState"] == "disabled" {
+		p.command("Enable "+p.brokers["Id"]+", because kcoord no longer starts it at boot.", nil, "correct that", []string{"systemctl", "enable", p.brokers["Id"]})
+	}
 	reload := []string{"systemctl", "daemon-reload"}
 	before := len(p.changed)
 	p.installUnits(kcoordUnit + ".d/*") // must come before kcoord's start, because systemd reads the drop-ins then
@@ -386,12 +389,16 @@ func (p *Plan) planService(ctx context.Context) error {
 	}
 	p.installUnits(guard.Unit)
 	p.installUnits(packagedUnit + ".d/*")
+	dropIn := filepath.Join(p.paths.units, p.brokers["Id"]+".d", "kcoord.conf")
+	if text, _ := readIfExists(dropIn); slices.Contains(p.kept, dropIn) && !bytes.Contains(text, []byte(guard.Unit)) { // install has reported a read error
+		return usererror.Errorf("%s was edited, and does not start %s: move your own lines to another drop-in, remove this file, and run kcoord init again", dropIn, guard.Unit)
+	}
 	running, err := p.machine.unit(ctx, guard.Unit)
 	switch hasChanged := !isTied || len(p.changed) > before; {
 	case hasChanged && p.awaitsMove():
 		p.command("Let "+p.brokers["Id"]+" start kcoord and its guard.", nil, "correct that", reload)
 	case !p.awaitsMove() && (hasChanged || !running.isActive()):
-		p.command("Start the guard, which stops "+p.brokers["Id"]+" if kcoord stays away.", nil, "correct that", reload, []string{"systemctl", "restart", guard.Unit})
+		p.command("Start the guard, which stops "+p.brokers["Id"]+" if kcoord stays unavailable.", nil, "correct that", reload, []string{"systemctl", "restart", guard.Unit})
 	}
 	return err
 }

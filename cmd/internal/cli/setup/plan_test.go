@@ -45,6 +45,7 @@ type site struct {
 
 	brokerGroup                  uint32 // a member can read the broker's files
 	brokerUser                   string
+	brokerProperties             string // more lines for systemctl show
 	members                      map[string]bool
 	isRunning, isGuarded, isTied bool
 	isBrokerStopped, isEnabled   bool
@@ -110,7 +111,7 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	case command[0] == "test":
 		return "", fs.ErrPermission
 	case command[1] == "show" && last == "broker":
-		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + map[bool]string{false: "ActiveState=active\n"}[s.isBrokerStopped] +
+		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + s.brokerProperties + map[bool]string{false: "ActiveState=active\n"}[s.isBrokerStopped] +
 			map[bool]string{true: "Wants=kcoord.service kcoord-guard.service"}[s.isTied], nil
 	case command[1] == "show" && last == guard.Unit:
 		return map[bool]string{true: "ActiveState=active"}[s.isGuarded], nil
@@ -129,7 +130,7 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 		return "", errors.New("it has failed")
 	case command[1] == "storage":
 		return "", datafolder.Format(s.root+"/var/lib/kcoord", datafolder.Membership{ClusterID: "kcoord", NodeID: 1, DirectoryID: datafolder.RandomUUID()})
-	case command[1] == "enable":
+	case command[1] == "enable" && last == kcoordUnit:
 		s.isEnabled, s.isRunning = true, command[2] == "--now"
 		if firstFile(s.root+"/etc/systemd/system/kcoord.service.d/kafka.conf") == "" {
 			s.Error("kcoord starts without its drop-in")
@@ -272,18 +273,42 @@ func TestLaterRunsChangeNothing(t *testing.T) {
 	}
 }
 
-// Release 0.8.0 has bound the broker to kcoord, and has installed no guard.
+// bind sets the site up as release 0.8.0 did, which has bound the broker to kcoord and has installed no guard. It returns the path of
+// the broker's drop-in.
+func (s *site) bind(unitFileState string) string {
+	packaged := s.root + "/usr/share/kcoord/sidecar/kafka.service.d/kcoord.conf"
+	current := read(s.T, packaged)
+	write(s, packaged, "[Unit]\nBindsTo=kcoord.service\n")
+	s.mustInit()
+	write(s, packaged, current)
+	s.isTied, s.isGuarded, s.brokerProperties = false, false, "BindsTo=kcoord.service\nUnitFileState="+unitFileState+"\n"
+	return s.root + "/etc/systemd/system/broker.service.d/kcoord.conf"
+}
+
 func TestGuardReplacesTheOldDropIns(t *testing.T) {
+	for state, want := range map[string][]string{"enabled": nil, "disabled": {"systemctl enable broker.service"}} {
+		s := newSite(t)
+		dropIn := s.bind(state)
+		s.mustInit()
+		enabled := slices.DeleteFunc(slices.Clone(s.calls), func(c string) bool { return !strings.Contains(c, "enable") })
+		if strings.Contains(read(t, dropIn), "BindsTo") || !s.isGuarded || !slices.Equal(enabled, want) {
+			t.Errorf("for an %s broker, init has run %q, and the drop-in is:\n%s", state, s.calls, read(t, dropIn))
+		}
+	}
+}
+
+// With only kcoord's drop-in replaced, nothing would start the broker again after a crash of kcoord.
+func TestEditedDropInWithoutTheGuardIsRefused(t *testing.T) {
 	s := newSite(t)
-	packaged, installed := s.root+"/usr/share/kcoord/sidecar/kafka.service.d/kcoord.conf", s.root+"/etc/systemd/system/broker.service.d/kcoord.conf"
-	current := read(t, packaged)
-	write(t, packaged, "[Unit]\nBindsTo=kcoord.service\n")
+	dropIn := s.bind("enabled")
+	s.appendTo(dropIn, "# mine\n")
+	if _, _, err := s.changesNothing(); !strings.Contains(fmt.Sprint(err), "does not start kcoord-guard.service") {
+		t.Errorf("got %v", err)
+	}
+	os.Remove(dropIn)
 	s.mustInit()
-	write(t, packaged, current)
-	s.isTied, s.isGuarded = false, false
-	s.mustInit()
-	if read(t, installed) != current || !s.isGuarded || slices.ContainsFunc(s.calls, func(c string) bool { return strings.Contains(c, "enable") }) {
-		t.Errorf("init has run %q, and the drop-in is:\n%s", s.calls, read(t, installed))
+	if !s.isGuarded {
+		t.Errorf("after the advice, init has run %q", s.calls)
 	}
 }
 

@@ -79,7 +79,7 @@ func (p *Plan) PrintNextSteps(w io.Writer) {
 	if p.node.admin != adminPort {
 		wait += fmt.Sprintf(" --admin 127.0.0.1:%d", p.node.admin)
 	}
-	state, when := "kcoord runs. If it stays away, its guard stops the broker.", "When kcoord runs on all machines, move one broker at a time."
+	state, when := "kcoord runs. If it stays unavailable, its guard stops the broker.", "When kcoord runs on all machines, move one broker at a time."
 	caution := "Before the first move, `" + wait + "` must succeed. Without a quorum, transactions stall."
 	if p.node.joined != nil {
 		when, caution = "If the other brokers have moved, move this one now.", "Without these lines, the broker's clients bypass kcoord."

@@ -24,7 +24,7 @@ import (
 type DowngradeCommand struct {
 	To      downgradeToCommand      `cmd:"" default:"withargs" help:"Downgrade the metadata.version of kcoord's own records. Shows the plan first. Needs --force if the downgrade is not backward compatible or loses data. It changes no broker."`
 	Status  downgradeStatusCommand  `cmd:"" help:"Show the finalized versions, the progress of the latest downgrade, and why kcoord has refused a downgrade of the cluster."`
-	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade with its checkpoint, and keep later commits. kcoord must be stopped, so its guard also stops the brokers that are tied to their sidecars. kcoord upgrade needs no stop, but brings no lost data back."`
+	Restore downgradeRestoreCommand `cmd:"" help:"Undo a downgrade with its checkpoint, and keep later commits. Stop kcoord first. A broker that is tied to it then stops too. kcoord upgrade needs no stop, but brings no lost data back."`
 }
 
 type downgradeToCommand struct {

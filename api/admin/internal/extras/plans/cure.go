@@ -248,7 +248,7 @@ func cureWarnings(req *Cure, g *refusedGroup, inputs []string, mayBeAhead bool) 
 	case refused.Since == 0:
 		all = append(all, "an earlier release has stored this refusal, and may have accepted commits past the refused records. --keep is right only if the application has processed them")
 	default:
-		all = append(all, "--keep skips no record if no instance has used auto-commit, or if only a stray producer was refused")
+		all = append(all, "--keep can skip records. It is safe if no instance has used auto-commit, or if only a stray producer was refused")
 	}
 	if req.Start == ToLatest {
 		all = append(all, "partitions without an offset start at their end, so the application will not read their refused records again")
