@@ -24,7 +24,7 @@ var installedAdmin = sync.OnceValues(func() (string, error) { return adminIn("/e
 func adminIn(file string) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return DefaultAdmin, nil //nolint:nilerr // there is no such file, or it is not for this user
+		return DefaultAdmin, nil // there is no such file, or it is not for this user
 	}
 	defer f.Close()
 	switch c, err := config.LoadAdmin(config.Sources{YAML: file, MayLackProperties: true}); {

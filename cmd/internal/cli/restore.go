@@ -26,7 +26,7 @@ func ContentsText(c backup.Contents) string {
 }
 
 // TiedBrokersWarning is printed wherever a restore tells the operator to stop kcoord.
-const TiedBrokersWarning = "If kcoord stays stopped, each broker that is tied to it stops too."
+const TiedBrokersWarning = "If kcoord stays stopped, the guard also stops each broker that is tied to kcoord."
 
 // NewQuorumWarning is shown before a node begins a new quorum with old data.
 const NewQuorumWarning = "This node becomes the only voter of a new quorum. Stop all other nodes first:\notherwise the old quorum keeps serving clients.\n" + TiedBrokersWarning
