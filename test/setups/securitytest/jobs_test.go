@@ -212,7 +212,7 @@ func (w *workload) compareOffsets(ctx context.Context, reader *kadm.Client, want
 
 // checkResults checks the output, and that only kcoord knows the jobs, and only those with rights.
 func (w *workload) checkResults(t *testing.T, n *node) {
-	groups, transactions, atBrokers := n.ask(t, "groups", "list"), n.ask(t, "txns", "list"), w.coordinatedByBrokers(t)
+	groups, transactions, atBrokers := n.ask(t, "groups", "list"), n.ask(t, "txns", "list", "--owner", "kcoord"), w.coordinatedByBrokers(t)
 	records, reader := map[string]int{}, w.identities[0].client(t, n.at)
 	for _, j := range w.jobs {
 		isAllowed := j.want == succeeded
