@@ -260,7 +260,7 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 		return false
 	}
 	a := c.handling.API
-	isForAnyBroker := c.handling.Version == 0 && (a.Key == kmsg.OffsetCommit || a.Key == kmsg.OffsetFetch)
+	isForAnyBroker := c.handling.Version == 0 && (a.Key == kmsg.OffsetCommit || a.Key == kmsg.OffsetFetch) || isVerification(&c.handling.Call)
 	if !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
