@@ -86,6 +86,8 @@ type Options struct {
 	Cluster func() (s cluster.Sender, disconnect func())
 	// BrokerGroups and BrokerTxns match the new groups and transactional ids that the broker shall coordinate. They may be nil.
 	BrokerGroups, BrokerTxns *regexp.Regexp
+	// BeginsAtBroker makes a new log leave all new groups and transactional ids to the broker, until MoveNewNames changes that.
+	BeginsAtBroker bool
 	// CheckVerification reports whether the brokers ask kcoord to verify transactional writes. It returns an error if the
 	// cluster's set-up requires that, but the brokers cannot do it. It may be nil.
 	CheckVerification func() (isKcoords bool, err error)
@@ -159,6 +161,7 @@ type Node struct {
 	unservedGroups, unservedIDs unserved
 
 	owners      *owners.Owners
+	newNames    *owners.NewNames
 	comparison  *compare.Comparison
 	wasRestored bool              // true if a restore was found at this start or an earlier one
 	Versions    *upgrade.Versions // the finalized metadata.version
@@ -211,6 +214,9 @@ func Open(o Options) (*Node, error) {
 	n.txnConfig.Store(&o.Txn)
 	n.unreadableGroups.log, n.unreadableGroups.entity = o.Log, "group"
 	n.unreadableTxns.log, n.unreadableTxns.entity = o.Log, "transactional id"
+	if err := n.openNewNames(); err != nil {
+		return nil, fmt.Errorf("coordinator: the owner of new names: %w", err)
+	}
 	versions, err := upgrade.Open(upgrade.Options{
 		Backend: o.Backend, Log: o.Log, Checkpoint: room.Checkpoints(o.Space, o.Checkpoint), Folder: o.Downgrades, CheckVersion: o.CheckVersion,
 		CheckRoom: func() error { return room.CheckReserve(o.Space) },

@@ -163,6 +163,7 @@ var readMethods = map[string]bool{
 	adminpb.Lags_ListGroupLag_FullMethodName:                        true,
 	adminpb.Lags_SurveyGroups_FullMethodName:                        true,
 	adminpb.MemberChecks_ListMemberChecks_FullMethodName:            true,
+	adminpb.Moves_DescribeNewNames_FullMethodName:                   true,
 	adminpb.Moves_PlanMoves_FullMethodName:                          true,
 	adminpb.Offsets_CheckOffsets_FullMethodName:                     true,
 	adminpb.Offsets_ListOffsets_FullMethodName:                      true,

@@ -47,13 +47,13 @@ func (m *moves) ApplyMoves(req *adminpb.MovesRequest, stream moveStream) error {
 }
 
 func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) error {
-	kind := audit.Move{IsTxn: len(req.GetTransactionalIds()) > 0, ToBroker: req.GetTo() == OwnerBroker}
+	kind := audit.Move{IsTxn: len(req.GetTransactionalIds()) > 0 || req.GetNewTransactionalIds(), ToBroker: req.GetTo() == OwnerBroker}
 	switch {
 	case m.watchesOnly:
 		return errWatchesOnly
 	case !kind.ToBroker && req.GetTo() != OwnerKcoord:
 		return status.Errorf(codes.InvalidArgument, "%q is not an owner: use %s or %s", req.GetTo(), OwnerKcoord, OwnerBroker)
-	case kind.IsTxn && len(req.GetGroups()) > 0:
+	case kind.IsTxn && (len(req.GetGroups()) > 0 || req.GetNewGroups()):
 		return status.Error(codes.InvalidArgument, "name either groups or transactional ids")
 	}
 	if err := m.node().CheckOwners(); err != nil {
@@ -61,6 +61,11 @@ func (m *moves) run(req *adminpb.MovesRequest, stream moveStream, dryRun bool) e
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(req.GetGroups(), req.GetTransactionalIds()))))
 	n, by := m.node(), auditCaller(stream.Context())
+	if req.GetNewGroups() || req.GetNewTransactionalIds() {
+		if err := m.moveNewNames(n, kind, moveOptions(kind, req, dryRun), stream); err != nil || len(names) == 0 {
+			return err
+		}
+	}
 	ctx, cancel := context.WithCancel(history.WithActor(stream.Context(), actorOf(stream.Context())))
 	defer cancel()
 

@@ -13,7 +13,9 @@ type Move struct {
 }
 
 // Command returns the command that moves one group or transactional id.
-func (m Move) Command(name string) string {
+func (m Move) Command(name string) string { return m.command(shell.Pattern(name)) }
+
+func (m Move) command(pattern string) string {
 	family, verb := "groups", "take"
 	if m.IsTxn {
 		family = "txns"
@@ -21,7 +23,7 @@ func (m Move) Command(name string) string {
 	if m.ToBroker {
 		verb = "give-back"
 	}
-	return shell.Command("kcoord "+family+" "+verb+" %s", shell.Pattern(name))
+	return shell.Command("kcoord "+family+" "+verb+" %s", pattern)
 }
 
 // Done logs a finished move.
@@ -49,6 +51,28 @@ func (m Move) Waiting(log zerolog.Logger, by Caller, name string) {
 // Unconfirmed logs a change of owner that was still running when the operator's call ended.
 func (m Move) Unconfirmed(log zerolog.Logger, by Caller, name string) {
 	m.line(log, by, name).Msg("the caller left during a move to " + m.target() + ", but it may take effect")
+}
+
+// NewNames logs that all new groups or transactional ids now go to the target.
+func (m Move) NewNames(log zerolog.Logger, by Caller) {
+	m.newNamesLine(log, by).Msg(m.newNames() + " go to " + m.target())
+}
+
+// NewNamesUnconfirmed logs that kcoord could not confirm the change that NewNames describes.
+func (m Move) NewNamesUnconfirmed(log zerolog.Logger, by Caller) {
+	m.newNamesLine(log, by).Msg("could not confirm that " + m.newNames() + " go to " + m.target() + ", but it may take effect")
+}
+
+func (m Move) newNames() string {
+	if m.IsTxn {
+		return "new transactional ids"
+	}
+	return "new groups"
+}
+
+func (m Move) newNamesLine(log zerolog.Logger, by Caller) *zerolog.Event {
+	back := Move{IsTxn: m.IsTxn, ToBroker: !m.ToBroker}
+	return Line(log, "owner").EmbedObject(by).Str("undo", back.command(".*"))
 }
 
 func (m Move) line(log zerolog.Logger, by Caller, name string) *zerolog.Event {

@@ -70,6 +70,12 @@ func Open(o Options) (*Versions, error) {
 	return v, nil
 }
 
+// IsNew reports whether Open has never succeeded on a backend. Such a backend has not served any client.
+func IsNew(b storage.Backend) (bool, error) {
+	l, err := readLedger(b)
+	return l == nil && err == nil, err
+}
+
 // firstVersion returns the latest version that all nodes know. If CheckVersion accepts no version, firstVersion returns
 // metadataversion.Latest.
 func (v *Versions) firstVersion() Finalized {

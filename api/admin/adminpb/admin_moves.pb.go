@@ -31,9 +31,13 @@ type MovesRequest struct {
 	// Only for transactional ids: do not wait for their producers. A running producer then gets one abortable error.
 	Now bool `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
 	// Only for groups: also take those whose transactional commits kcoord may refuse, because they name no member.
-	Force         bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Force bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	// First store that "to" gets all new groups, or all new transactional ids. Set only the field of the request's kind.
+	// To move everything, send one request with only this field. Then list the existing names, and move them.
+	NewGroups           bool `protobuf:"varint,6,opt,name=new_groups,json=newGroups,proto3" json:"new_groups,omitempty"`
+	NewTransactionalIds bool `protobuf:"varint,7,opt,name=new_transactional_ids,json=newTransactionalIds,proto3" json:"new_transactional_ids,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *MovesRequest) Reset() {
@@ -101,9 +105,25 @@ func (x *MovesRequest) GetForce() bool {
 	return false
 }
 
+func (x *MovesRequest) GetNewGroups() bool {
+	if x != nil {
+		return x.NewGroups
+	}
+	return false
+}
+
+func (x *MovesRequest) GetNewTransactionalIds() bool {
+	if x != nil {
+		return x.NewTransactionalIds
+	}
+	return false
+}
+
 type MovesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Moves         []*MoveReport          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Moves []*MoveReport          `protobuf:"bytes,1,rep,name=moves,proto3" json:"moves,omitempty"`
+	// In the first response, if the request is about new names. A leader of release 0.8.0 ignores that, and never sets it.
+	NewNames      *NewNamesReport `protobuf:"bytes,2,opt,name=new_names,json=newNames,proto3,oneof" json:"new_names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -145,6 +165,77 @@ func (x *MovesResponse) GetMoves() []*MoveReport {
 	return nil
 }
 
+func (x *MovesResponse) GetNewNames() *NewNamesReport {
+	if x != nil {
+		return x.NewNames
+	}
+	return nil
+}
+
+// NewNamesReport is the plan or the result of a request about new names.
+type NewNamesReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "planned", "moved", "unchanged" (this owner is already stored) or "refused".
+	Status string `protobuf:"bytes,1,opt,name=status,proto3" json:"status,omitempty"`
+	// The reason of a refusal.
+	Detail string `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
+	// The leader has the setting broker.groups, or broker.transactional.ids. New names that match it stay with the broker.
+	HasBrokerPattern bool `protobuf:"varint,3,opt,name=has_broker_pattern,json=hasBrokerPattern,proto3" json:"has_broker_pattern,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *NewNamesReport) Reset() {
+	*x = NewNamesReport{}
+	mi := &file_admin_moves_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NewNamesReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NewNamesReport) ProtoMessage() {}
+
+func (x *NewNamesReport) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_moves_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NewNamesReport.ProtoReflect.Descriptor instead.
+func (*NewNamesReport) Descriptor() ([]byte, []int) {
+	return file_admin_moves_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NewNamesReport) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
+func (x *NewNamesReport) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *NewNamesReport) GetHasBrokerPattern() bool {
+	if x != nil {
+		return x.HasBrokerPattern
+	}
+	return false
+}
+
 // MoveReport is the plan, a step or the result of one move.
 type MoveReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -175,7 +266,7 @@ type MoveReport struct {
 
 func (x *MoveReport) Reset() {
 	*x = MoveReport{}
-	mi := &file_admin_moves_proto_msgTypes[2]
+	mi := &file_admin_moves_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -187,7 +278,7 @@ func (x *MoveReport) String() string {
 func (*MoveReport) ProtoMessage() {}
 
 func (x *MoveReport) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_moves_proto_msgTypes[2]
+	mi := &file_admin_moves_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -200,7 +291,7 @@ func (x *MoveReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReport.ProtoReflect.Descriptor instead.
 func (*MoveReport) Descriptor() ([]byte, []int) {
-	return file_admin_moves_proto_rawDescGZIP(), []int{2}
+	return file_admin_moves_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MoveReport) GetName() string {
@@ -282,7 +373,7 @@ type ResumeMirrorRequest struct {
 
 func (x *ResumeMirrorRequest) Reset() {
 	*x = ResumeMirrorRequest{}
-	mi := &file_admin_moves_proto_msgTypes[3]
+	mi := &file_admin_moves_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +385,7 @@ func (x *ResumeMirrorRequest) String() string {
 func (*ResumeMirrorRequest) ProtoMessage() {}
 
 func (x *ResumeMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_moves_proto_msgTypes[3]
+	mi := &file_admin_moves_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +398,7 @@ func (x *ResumeMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResumeMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_admin_moves_proto_rawDescGZIP(), []int{3}
+	return file_admin_moves_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ResumeMirrorRequest) GetGroup() string {
@@ -325,7 +416,7 @@ type ResumeMirrorResponse struct {
 
 func (x *ResumeMirrorResponse) Reset() {
 	*x = ResumeMirrorResponse{}
-	mi := &file_admin_moves_proto_msgTypes[4]
+	mi := &file_admin_moves_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +428,7 @@ func (x *ResumeMirrorResponse) String() string {
 func (*ResumeMirrorResponse) ProtoMessage() {}
 
 func (x *ResumeMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_moves_proto_msgTypes[4]
+	mi := &file_admin_moves_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,22 +441,121 @@ func (x *ResumeMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResumeMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_admin_moves_proto_rawDescGZIP(), []int{4}
+	return file_admin_moves_proto_rawDescGZIP(), []int{5}
+}
+
+type DescribeNewNamesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeNewNamesRequest) Reset() {
+	*x = DescribeNewNamesRequest{}
+	mi := &file_admin_moves_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNewNamesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNewNamesRequest) ProtoMessage() {}
+
+func (x *DescribeNewNamesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_moves_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNewNamesRequest.ProtoReflect.Descriptor instead.
+func (*DescribeNewNamesRequest) Descriptor() ([]byte, []int) {
+	return file_admin_moves_proto_rawDescGZIP(), []int{6}
+}
+
+type DescribeNewNamesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All new names of the kind stay with the broker, because the stored choice or the leader's setting says so.
+	NewGroupsAtBroker bool `protobuf:"varint,1,opt,name=new_groups_at_broker,json=newGroupsAtBroker,proto3" json:"new_groups_at_broker,omitempty"`
+	NewTxnsAtBroker   bool `protobuf:"varint,2,opt,name=new_txns_at_broker,json=newTxnsAtBroker,proto3" json:"new_txns_at_broker,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *DescribeNewNamesResponse) Reset() {
+	*x = DescribeNewNamesResponse{}
+	mi := &file_admin_moves_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeNewNamesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeNewNamesResponse) ProtoMessage() {}
+
+func (x *DescribeNewNamesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_moves_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeNewNamesResponse.ProtoReflect.Descriptor instead.
+func (*DescribeNewNamesResponse) Descriptor() ([]byte, []int) {
+	return file_admin_moves_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DescribeNewNamesResponse) GetNewGroupsAtBroker() bool {
+	if x != nil {
+		return x.NewGroupsAtBroker
+	}
+	return false
+}
+
+func (x *DescribeNewNamesResponse) GetNewTxnsAtBroker() bool {
+	if x != nil {
+		return x.NewTxnsAtBroker
+	}
+	return false
 }
 
 var File_admin_moves_proto protoreflect.FileDescriptor
 
 const file_admin_moves_proto_rawDesc = "" +
 	"\n" +
-	"\x11admin_moves.proto\x12\x0fkcoord.admin.v1\"\x8b\x01\n" +
+	"\x11admin_moves.proto\x12\x0fkcoord.admin.v1\"\xde\x01\n" +
 	"\fMovesRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12+\n" +
 	"\x11transactional_ids\x18\x03 \x03(\tR\x10transactionalIds\x12\x10\n" +
 	"\x03now\x18\x04 \x01(\bR\x03now\x12\x14\n" +
-	"\x05force\x18\x05 \x01(\bR\x05force\"B\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force\x12\x1d\n" +
+	"\n" +
+	"new_groups\x18\x06 \x01(\bR\tnewGroups\x122\n" +
+	"\x15new_transactional_ids\x18\a \x01(\bR\x13newTransactionalIds\"\x93\x01\n" +
 	"\rMovesResponse\x121\n" +
-	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\"\x86\x02\n" +
+	"\x05moves\x18\x01 \x03(\v2\x1b.kcoord.admin.v1.MoveReportR\x05moves\x12A\n" +
+	"\tnew_names\x18\x02 \x01(\v2\x1f.kcoord.admin.v1.NewNamesReportH\x00R\bnewNames\x88\x01\x01B\f\n" +
+	"\n" +
+	"_new_names\"n\n" +
+	"\x0eNewNamesReport\x12\x16\n" +
+	"\x06status\x18\x01 \x01(\tR\x06status\x12\x16\n" +
+	"\x06detail\x18\x02 \x01(\tR\x06detail\x12,\n" +
+	"\x12has_broker_pattern\x18\x03 \x01(\bR\x10hasBrokerPattern\"\x86\x02\n" +
 	"\n" +
 	"MoveReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
@@ -382,12 +572,17 @@ const file_admin_moves_proto_rawDesc = "" +
 	"\x06_stays\"+\n" +
 	"\x13ResumeMirrorRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x16\n" +
-	"\x14ResumeMirrorResponse2\x81\x02\n" +
+	"\x14ResumeMirrorResponse\"\x19\n" +
+	"\x17DescribeNewNamesRequest\"x\n" +
+	"\x18DescribeNewNamesResponse\x12/\n" +
+	"\x14new_groups_at_broker\x18\x01 \x01(\bR\x11newGroupsAtBroker\x12+\n" +
+	"\x12new_txns_at_broker\x18\x02 \x01(\bR\x0fnewTxnsAtBroker2\xea\x02\n" +
 	"\x05Moves\x12L\n" +
 	"\tPlanMoves\x12\x1d.kcoord.admin.v1.MovesRequest\x1a\x1e.kcoord.admin.v1.MovesResponse0\x01\x12M\n" +
 	"\n" +
 	"ApplyMoves\x12\x1d.kcoord.admin.v1.MovesRequest\x1a\x1e.kcoord.admin.v1.MovesResponse0\x01\x12[\n" +
-	"\fResumeMirror\x12$.kcoord.admin.v1.ResumeMirrorRequest\x1a%.kcoord.admin.v1.ResumeMirrorResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
+	"\fResumeMirror\x12$.kcoord.admin.v1.ResumeMirrorRequest\x1a%.kcoord.admin.v1.ResumeMirrorResponse\x12g\n" +
+	"\x10DescribeNewNames\x12(.kcoord.admin.v1.DescribeNewNamesRequest\x1a).kcoord.admin.v1.DescribeNewNamesResponseB,Z*github.com/kcoord/kcoord/api/admin/adminpbb\x06proto3"
 
 var (
 	file_admin_moves_proto_rawDescOnce sync.Once
@@ -401,27 +596,33 @@ func file_admin_moves_proto_rawDescGZIP() []byte {
 	return file_admin_moves_proto_rawDescData
 }
 
-var file_admin_moves_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_admin_moves_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_admin_moves_proto_goTypes = []any{
-	(*MovesRequest)(nil),         // 0: kcoord.admin.v1.MovesRequest
-	(*MovesResponse)(nil),        // 1: kcoord.admin.v1.MovesResponse
-	(*MoveReport)(nil),           // 2: kcoord.admin.v1.MoveReport
-	(*ResumeMirrorRequest)(nil),  // 3: kcoord.admin.v1.ResumeMirrorRequest
-	(*ResumeMirrorResponse)(nil), // 4: kcoord.admin.v1.ResumeMirrorResponse
+	(*MovesRequest)(nil),             // 0: kcoord.admin.v1.MovesRequest
+	(*MovesResponse)(nil),            // 1: kcoord.admin.v1.MovesResponse
+	(*NewNamesReport)(nil),           // 2: kcoord.admin.v1.NewNamesReport
+	(*MoveReport)(nil),               // 3: kcoord.admin.v1.MoveReport
+	(*ResumeMirrorRequest)(nil),      // 4: kcoord.admin.v1.ResumeMirrorRequest
+	(*ResumeMirrorResponse)(nil),     // 5: kcoord.admin.v1.ResumeMirrorResponse
+	(*DescribeNewNamesRequest)(nil),  // 6: kcoord.admin.v1.DescribeNewNamesRequest
+	(*DescribeNewNamesResponse)(nil), // 7: kcoord.admin.v1.DescribeNewNamesResponse
 }
 var file_admin_moves_proto_depIdxs = []int32{
-	2, // 0: kcoord.admin.v1.MovesResponse.moves:type_name -> kcoord.admin.v1.MoveReport
-	0, // 1: kcoord.admin.v1.Moves.PlanMoves:input_type -> kcoord.admin.v1.MovesRequest
-	0, // 2: kcoord.admin.v1.Moves.ApplyMoves:input_type -> kcoord.admin.v1.MovesRequest
-	3, // 3: kcoord.admin.v1.Moves.ResumeMirror:input_type -> kcoord.admin.v1.ResumeMirrorRequest
-	1, // 4: kcoord.admin.v1.Moves.PlanMoves:output_type -> kcoord.admin.v1.MovesResponse
-	1, // 5: kcoord.admin.v1.Moves.ApplyMoves:output_type -> kcoord.admin.v1.MovesResponse
-	4, // 6: kcoord.admin.v1.Moves.ResumeMirror:output_type -> kcoord.admin.v1.ResumeMirrorResponse
-	4, // [4:7] is the sub-list for method output_type
-	1, // [1:4] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 0: kcoord.admin.v1.MovesResponse.moves:type_name -> kcoord.admin.v1.MoveReport
+	2, // 1: kcoord.admin.v1.MovesResponse.new_names:type_name -> kcoord.admin.v1.NewNamesReport
+	0, // 2: kcoord.admin.v1.Moves.PlanMoves:input_type -> kcoord.admin.v1.MovesRequest
+	0, // 3: kcoord.admin.v1.Moves.ApplyMoves:input_type -> kcoord.admin.v1.MovesRequest
+	4, // 4: kcoord.admin.v1.Moves.ResumeMirror:input_type -> kcoord.admin.v1.ResumeMirrorRequest
+	6, // 5: kcoord.admin.v1.Moves.DescribeNewNames:input_type -> kcoord.admin.v1.DescribeNewNamesRequest
+	1, // 6: kcoord.admin.v1.Moves.PlanMoves:output_type -> kcoord.admin.v1.MovesResponse
+	1, // 7: kcoord.admin.v1.Moves.ApplyMoves:output_type -> kcoord.admin.v1.MovesResponse
+	5, // 8: kcoord.admin.v1.Moves.ResumeMirror:output_type -> kcoord.admin.v1.ResumeMirrorResponse
+	7, // 9: kcoord.admin.v1.Moves.DescribeNewNames:output_type -> kcoord.admin.v1.DescribeNewNamesResponse
+	6, // [6:10] is the sub-list for method output_type
+	2, // [2:6] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_admin_moves_proto_init() }
@@ -429,14 +630,15 @@ func file_admin_moves_proto_init() {
 	if File_admin_moves_proto != nil {
 		return
 	}
-	file_admin_moves_proto_msgTypes[2].OneofWrappers = []any{}
+	file_admin_moves_proto_msgTypes[1].OneofWrappers = []any{}
+	file_admin_moves_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_moves_proto_rawDesc), len(file_admin_moves_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -19,9 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Moves_PlanMoves_FullMethodName    = "/kcoord.admin.v1.Moves/PlanMoves"
-	Moves_ApplyMoves_FullMethodName   = "/kcoord.admin.v1.Moves/ApplyMoves"
-	Moves_ResumeMirror_FullMethodName = "/kcoord.admin.v1.Moves/ResumeMirror"
+	Moves_PlanMoves_FullMethodName        = "/kcoord.admin.v1.Moves/PlanMoves"
+	Moves_ApplyMoves_FullMethodName       = "/kcoord.admin.v1.Moves/ApplyMoves"
+	Moves_ResumeMirror_FullMethodName     = "/kcoord.admin.v1.Moves/ResumeMirror"
+	Moves_DescribeNewNames_FullMethodName = "/kcoord.admin.v1.Moves/DescribeNewNames"
 )
 
 // MovesClient is the client API for Moves service.
@@ -39,6 +40,8 @@ type MovesClient interface {
 	// ResumeMirror lets the mirror overwrite the offsets that another client has committed at the broker.
 	// FAILED_PRECONDITION: the group has members at the broker.
 	ResumeMirror(ctx context.Context, in *ResumeMirrorRequest, opts ...grpc.CallOption) (*ResumeMirrorResponse, error)
+	// DescribeNewNames tells who gets the groups and transactional ids that do not exist yet.
+	DescribeNewNames(ctx context.Context, in *DescribeNewNamesRequest, opts ...grpc.CallOption) (*DescribeNewNamesResponse, error)
 }
 
 type movesClient struct {
@@ -97,6 +100,16 @@ func (c *movesClient) ResumeMirror(ctx context.Context, in *ResumeMirrorRequest,
 	return out, nil
 }
 
+func (c *movesClient) DescribeNewNames(ctx context.Context, in *DescribeNewNamesRequest, opts ...grpc.CallOption) (*DescribeNewNamesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeNewNamesResponse)
+	err := c.cc.Invoke(ctx, Moves_DescribeNewNames_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MovesServer is the server API for Moves service.
 // All implementations must embed UnimplementedMovesServer
 // for forward compatibility.
@@ -112,6 +125,8 @@ type MovesServer interface {
 	// ResumeMirror lets the mirror overwrite the offsets that another client has committed at the broker.
 	// FAILED_PRECONDITION: the group has members at the broker.
 	ResumeMirror(context.Context, *ResumeMirrorRequest) (*ResumeMirrorResponse, error)
+	// DescribeNewNames tells who gets the groups and transactional ids that do not exist yet.
+	DescribeNewNames(context.Context, *DescribeNewNamesRequest) (*DescribeNewNamesResponse, error)
 	mustEmbedUnimplementedMovesServer()
 }
 
@@ -130,6 +145,9 @@ func (UnimplementedMovesServer) ApplyMoves(*MovesRequest, grpc.ServerStreamingSe
 }
 func (UnimplementedMovesServer) ResumeMirror(context.Context, *ResumeMirrorRequest) (*ResumeMirrorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ResumeMirror not implemented")
+}
+func (UnimplementedMovesServer) DescribeNewNames(context.Context, *DescribeNewNamesRequest) (*DescribeNewNamesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DescribeNewNames not implemented")
 }
 func (UnimplementedMovesServer) mustEmbedUnimplementedMovesServer() {}
 func (UnimplementedMovesServer) testEmbeddedByValue()               {}
@@ -192,6 +210,24 @@ func _Moves_ResumeMirror_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Moves_DescribeNewNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeNewNamesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MovesServer).DescribeNewNames(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Moves_DescribeNewNames_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MovesServer).DescribeNewNames(ctx, req.(*DescribeNewNamesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Moves_ServiceDesc is the grpc.ServiceDesc for Moves service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -202,6 +238,10 @@ var Moves_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ResumeMirror",
 			Handler:    _Moves_ResumeMirror_Handler,
+		},
+		{
+			MethodName: "DescribeNewNames",
+			Handler:    _Moves_DescribeNewNames_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -86,8 +86,11 @@ type DescribeStatusResponse struct {
 	// The groups with findings, apart from shared accidents, and the age of these findings.
 	GroupsWithFindings *int32 `protobuf:"varint,15,opt,name=groups_with_findings,json=groupsWithFindings,proto3,oneof" json:"groups_with_findings,omitempty"`
 	FindingsAgeMs      int64  `protobuf:"varint,16,opt,name=findings_age_ms,json=findingsAgeMs,proto3" json:"findings_age_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// All new names of the kind stay with the broker: see Moves.DescribeNewNames.
+	NewGroupsAtBroker *bool `protobuf:"varint,17,opt,name=new_groups_at_broker,json=newGroupsAtBroker,proto3,oneof" json:"new_groups_at_broker,omitempty"`
+	NewTxnsAtBroker   *bool `protobuf:"varint,18,opt,name=new_txns_at_broker,json=newTxnsAtBroker,proto3,oneof" json:"new_txns_at_broker,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *DescribeStatusResponse) Reset() {
@@ -230,6 +233,20 @@ func (x *DescribeStatusResponse) GetFindingsAgeMs() int64 {
 		return x.FindingsAgeMs
 	}
 	return 0
+}
+
+func (x *DescribeStatusResponse) GetNewGroupsAtBroker() bool {
+	if x != nil && x.NewGroupsAtBroker != nil {
+		return *x.NewGroupsAtBroker
+	}
+	return false
+}
+
+func (x *DescribeStatusResponse) GetNewTxnsAtBroker() bool {
+	if x != nil && x.NewTxnsAtBroker != nil {
+		return *x.NewTxnsAtBroker
+	}
+	return false
 }
 
 // Problem is something that needs attention.
@@ -400,7 +417,7 @@ var File_admin_status_proto protoreflect.FileDescriptor
 const file_admin_status_proto_rawDesc = "" +
 	"\n" +
 	"\x12admin_status.proto\x12\x0fkcoord.admin.v1\x1a\vadmin.proto\x1a\x0fadmin_lag.proto\x1a\x12admin_quorum.proto\"\x17\n" +
-	"\x15DescribeStatusRequest\"\xc1\a\n" +
+	"\x15DescribeStatusRequest\"\xd9\b\n" +
 	"\x16DescribeStatusResponse\x126\n" +
 	"\tattention\x18\x01 \x03(\v2\x18.kcoord.admin.v1.ProblemR\tattention\x127\n" +
 	"\aunknown\x18\x02 \x03(\v2\x1d.kcoord.admin.v1.UnknownPartsR\aunknown\x12!\n" +
@@ -418,7 +435,10 @@ const file_admin_status_proto_rawDesc = "" +
 	"\x0erefused_groups\x18\r \x01(\x05H\x06R\rrefusedGroups\x88\x01\x01\x123\n" +
 	"\x13refused_old_clients\x18\x0e \x01(\x05H\aR\x11refusedOldClients\x88\x01\x01\x125\n" +
 	"\x14groups_with_findings\x18\x0f \x01(\x05H\bR\x12groupsWithFindings\x88\x01\x01\x12&\n" +
-	"\x0ffindings_age_ms\x18\x10 \x01(\x03R\rfindingsAgeMsB\t\n" +
+	"\x0ffindings_age_ms\x18\x10 \x01(\x03R\rfindingsAgeMs\x124\n" +
+	"\x14new_groups_at_broker\x18\x11 \x01(\bH\tR\x11newGroupsAtBroker\x88\x01\x01\x120\n" +
+	"\x12new_txns_at_broker\x18\x12 \x01(\bH\n" +
+	"R\x0fnewTxnsAtBroker\x88\x01\x01B\t\n" +
 	"\a_quorumB\x13\n" +
 	"\x11_metadata_versionB\t\n" +
 	"\a_groupsB\x10\n" +
@@ -427,7 +447,9 @@ const file_admin_status_proto_rawDesc = "" +
 	"\x19_broker_transactional_idsB\x11\n" +
 	"\x0f_refused_groupsB\x16\n" +
 	"\x14_refused_old_clientsB\x17\n" +
-	"\x15_groups_with_findings\"\xf5\x02\n" +
+	"\x15_groups_with_findingsB\x17\n" +
+	"\x15_new_groups_at_brokerB\x15\n" +
+	"\x13_new_txns_at_broker\"\xf5\x02\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +

@@ -56,6 +56,9 @@ func (s *Selector) ListPattern() string {
 // select.
 var allNames = regexp.MustCompile(`^\^?\.[*+]\$?$`)
 
+// SelectsAll reports whether one of the patterns is that for all names.
+func (s *Selector) SelectsAll() bool { return slices.ContainsFunc(s.patterns, allNames.MatchString) }
+
 // Select returns the selected names. It fails if a pattern matches none, because that is probably a typo.
 func (s *Selector) Select(noun string, listed []string) (names []string, _ error) {
 	for i, re := range s.compiled {

@@ -142,7 +142,8 @@ func ownKeys() []Key {
 				"If memory is short, kcoord uses less."),
 		pattern("broker.groups", func(c *Config) **regexp.Regexp { return &c.BrokerGroups },
 			"A regular expression for the new groups that the broker coordinates instead of kcoord. It must match the whole name, so `.*` means all new groups. Groups that kcoord has stored stay with kcoord, "+
-				"and groups that only the broker has always stay there. `dev` owns all groups."),
+				"and groups that only the broker has always stay there. `dev` owns all groups. "+
+				"Whatever this setting says, all new groups stay with the broker after `kcoord groups give-back '.*'`, and at first with `sidecar.takes.port`. `kcoord groups take '.*'` ends that."),
 		pattern("broker.transactional.ids", func(c *Config) **regexp.Regexp { return &c.BrokerTxns },
 			"Like `broker.groups`, for new transactional ids. A transaction of the broker can only commit offsets to groups of the broker."),
 		boolean("watch.enable", true, func(c *Config) *bool { return &c.WatchesBroker },

@@ -63,6 +63,7 @@ type answers struct {
 	hanging         hanging
 	quorum          answer[adminpb.DescribeQuorumResponse]
 	versions        answer[adminpb.DescribeVersionsResponse]
+	newNames        answer[adminpb.DescribeNewNamesResponse]
 	survey          answer[adminpb.SurveyGroupsResponse]
 	txns            answer[adminpb.ListTransactionsResponse]
 	open            answer[adminpb.ListOpenTransactionsResponse]
@@ -99,7 +100,7 @@ const NoLeader = "this node cannot reach a leader of its quorum"
 
 // spansElection reports whether the quorum lost or got a leader during the calls.
 func (a *answers) spansElection() bool {
-	errs := []error{a.quorum.err, a.versions.err, a.survey.err, a.txns.err, a.open.err, a.inDoubt.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
+	errs := []error{a.quorum.err, a.versions.err, a.newNames.err, a.survey.err, a.txns.err, a.open.err, a.inDoubt.err, a.quarantined.err, a.quarantinedTxns.err, a.memberChecks.err}
 	if a.quorum.resp.GetLeaderId() < 0 {
 		return a.node.GetCondition().GetProblem() == "" // there is no leader now; the first call, DescribeNode, would have reported a problem if there had been none then
 	}
@@ -145,6 +146,7 @@ func (r Reader) askForParts(ctx context.Context, a *answers) {
 		return
 	}
 	calls.Go(func() { a.versions.set(api.DescribeVersions(ctx, &adminpb.DescribeVersionsRequest{})) })
+	calls.Go(func() { a.newNames.set(api.DescribeNewNames(ctx, &adminpb.DescribeNewNamesRequest{})) })
 	calls.Go(func() { a.inDoubt.set(api.ListInDoubt(ctx, &adminpb.ListInDoubtRequest{})) })
 	calls.Go(func() { a.quarantined.set(api.ListQuarantined(ctx, &adminpb.ListQuarantinedRequest{})) })
 	calls.Go(func() {

@@ -43,6 +43,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
 		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.connectToCluster, c.BrokerGroups, c.BrokerTxns
+		o.BeginsAtBroker = c.TakesPort // clients can still reach the coordinators of the brokers that have not moved
 	}
 	if s.isSidecar() {
 		o.CheckVerification, o.CheckOffsetsReplicas = s.layout.CheckVerification, s.layout.CheckOffsetsReplicas

@@ -43,7 +43,7 @@ var (
 	calls = map[Role]string{
 		Read: `Check List Watch ServerReflectionInfo DescribeNode DescribeStatus ListClients ListOldClients
 			ListGroups DescribeGroups WatchGroup ListQuarantined ListOffsets PlanOffsets CheckOffsets PlanCure PlanDismissal
-			ListGroupEvents ListEvents ListDeletedGroups PlanRestore PlanRestores SurveyGroups ListGroupLag ListMemberChecks PlanMoves
+			ListGroupEvents ListEvents ListDeletedGroups PlanRestore PlanRestores SurveyGroups ListGroupLag ListMemberChecks PlanMoves DescribeNewNames
 			DescribeQuorum ListRecords ListTransactions DescribeTransactions PlanAbort PlanCommit PlanRetirement ListInDoubt FindHanging ExplainTransaction
 			ListQuarantinedTransactions ListFences ListOpenTransactions DescribeVersions PlanDowngrade`,
 		Write: `DeleteGroup ApplyOffsets SaveBackup ApplyCure ApplyDismissal ApplyMoves ResumeMirror AddVoter RemoveVoter TransferLeadership

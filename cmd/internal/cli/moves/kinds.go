@@ -15,7 +15,9 @@ type Groups struct{ force bool }
 
 func (Groups) noun() string { return "group" }
 
-func (Groups) list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error) {
+func (Groups) setting() string { return "broker.groups" }
+
+func (Groups) list(ctx context.Context, api cli.API, pattern string, _ func(string)) (names []string, brokerUnknown string, err error) {
 	resp, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Pattern: pattern, Broker: true})
 	for _, g := range slices.Concat(resp.GetGroups(), resp.GetBrokerGroups()) {
 		names = append(names, g.GetGroup())
@@ -33,6 +35,10 @@ func (g Groups) request(to string, names []string) *adminpb.MovesRequest {
 	return &adminpb.MovesRequest{To: to, Groups: names, Force: g.force}
 }
 
+func (Groups) requestNew(to string) *adminpb.MovesRequest {
+	return &adminpb.MovesRequest{To: to, NewGroups: true}
+}
+
 func (Groups) columns() []string { return []string{"GROUP", "STATE", ">MEMBERS", ">OFFSETS", "TYPE"} }
 
 func (Groups) row(r *adminpb.MoveReport) []string {
@@ -47,7 +53,9 @@ type Txns struct{ now bool }
 
 func (Txns) noun() string { return "transactional id" }
 
-func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error) {
+func (Txns) setting() string { return "broker.transactional.ids" }
+
+func (Txns) list(ctx context.Context, api cli.API, pattern string, warn func(string)) (names []string, brokerUnknown string, err error) {
 	resp, err := cli.Call(ctx, api.ListTransactions, &adminpb.ListTransactionsRequest{Pattern: pattern, Broker: true})
 	for _, x := range slices.Concat(resp.GetTransactions(), resp.GetBrokerTransactions()) {
 		names = append(names, x.GetTransactionalId())
@@ -55,7 +63,7 @@ func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []stri
 	// The broker hides the transactional ids that kcoord's account may not describe. kcoord can still move the visible ids, so
 	// only warn of the hidden ones.
 	if reason := resp.GetBrokerUnknown(); cli.IsHidden(reason) {
-		cli.PrintWarnings([]string{"the list of the broker's transactional ids may be incomplete: " + reason})
+		warn("the list of the broker's transactional ids may be incomplete: " + reason)
 		return names, "", err
 	}
 	return names, resp.GetBrokerUnknown(), err
@@ -63,6 +71,10 @@ func (Txns) list(ctx context.Context, api cli.API, pattern string) (names []stri
 
 func (t Txns) request(to string, names []string) *adminpb.MovesRequest {
 	return &adminpb.MovesRequest{To: to, TransactionalIds: names, Now: t.now}
+}
+
+func (Txns) requestNew(to string) *adminpb.MovesRequest {
+	return &adminpb.MovesRequest{To: to, NewTransactionalIds: true}
 }
 
 func (Txns) columns() []string { return []string{"TRANSACTIONAL-ID", "STATE"} }

@@ -26,17 +26,19 @@ import (
 // Kind is what a command moves: groups or transactional ids.
 type Kind interface {
 	noun() string
+	setting() string // the setting that leaves new names to the broker
 	// list returns the matching groups or transactional ids of both kcoord and the broker. The result brokerUnknown says why the
 	// broker's part may be incomplete.
-	list(ctx context.Context, api cli.API, pattern string) (names []string, brokerUnknown string, err error)
+	list(ctx context.Context, api cli.API, pattern string, warn func(string)) (names []string, brokerUnknown string, err error)
 	request(to string, names []string) *adminpb.MovesRequest
+	requestNew(to string) *adminpb.MovesRequest
 	columns() []string
 	row(r *adminpb.MoveReport) []string
 }
 
 // Flags are the arguments of the commands that select groups or transactional ids by patterns.
 type Flags struct {
-	Patterns []string `arg:"" name:"pattern" sep:"none" help:"Names, or regular expressions (RE2) that must match the whole name, for example 'orders-.*'."`
+	Patterns []string `arg:"" name:"pattern" sep:"none" help:"Names, or regular expressions (RE2) that must match the whole name, for example 'orders-.*'. The pattern '.*' also selects all names that clients create from now on."`
 	cli.ChangeFlags
 }
 
@@ -91,6 +93,17 @@ type move struct {
 	kind  Kind
 	to    string // the new owner, as requests name it
 	owner string // the new owner, as messages to the user name it
+
+	selector *cli.Selector
+	warned   []string
+}
+
+// warn prints a warning once, although a command may list the names twice.
+func (m *move) warn(text string) {
+	if !slices.Contains(m.warned, text) {
+		m.warned = append(m.warned, text)
+		cli.PrintWarnings([]string{text})
+	}
 }
 
 func (m *move) run(ctx context.Context) error {
@@ -102,29 +115,35 @@ func (m *move) run(ctx context.Context) error {
 		if err := m.printPlan(plan); err != nil {
 			return err
 		}
-		refused := withStatus(plan, coordinator.MoveRefused)
-		var names []string
-		planned := withStatus(plan, coordinator.MovePlanned)
-		for _, r := range planned {
-			names = append(names, r.GetName())
+		action := m.action(plan)
+		if action == "" {
+			return m.refusal(plan)
 		}
-		if names == nil {
-			return m.refusal(refused)
+		if ok, err := m.Confirm(ctx, m.admin, action); !ok {
+			return cli.JoinErrors([]error{err, m.refusal(plan)})
 		}
-		if ok, err := m.Confirm(ctx, m.admin, m.action(planned)); !ok {
-			return cli.JoinErrors([]error{err, m.refusal(refused)})
+		if has(plan.GetNewNames(), coordinator.MovePlanned) {
+			if err := m.applyNewNames(ctx, api, plan); err != nil {
+				return err
+			}
 		}
-		results, err := m.apply(ctx, api, names)
+		results, err := m.apply(ctx, api, plan)
 		if err != nil {
 			return err
 		}
-		return m.refusal(append(refused, withStatus(results, coordinator.MoveRefused)...))
+		plan.Moves = append(plan.Moves, results...)
+		return m.refusal(plan)
 	})
 }
 
-// action describes the plan in a few words, for the question that asks the operator to confirm it.
-func (m *move) action(planned []*adminpb.MoveReport) string {
+// action describes the plan in a few words, for the question that asks the operator to confirm it. It returns "" if the plan
+// changes nothing.
+func (m *move) action(plan *adminpb.MovesResponse) string {
 	var parts []string
+	if has(plan.GetNewNames(), coordinator.MovePlanned) {
+		parts = append(parts, "hand "+m.newNames()+" to "+m.owner)
+	}
+	planned := withStatus(plan.GetMoves(), coordinator.MovePlanned)
 	cancelled, staying := countCancelled(planned), countStaying(planned)
 	if moved := len(planned) - cancelled - staying; moved > 0 {
 		parts = append(parts, "move "+m.count(moved)+" to "+m.owner)
@@ -186,23 +205,47 @@ func countCancelled(reports []*adminpb.MoveReport) (n int) {
 	return n
 }
 
-// plan returns a report for each group or transactional id that matches a pattern.
-func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, error) {
-	selector, err := cli.NewSelector(m.Patterns)
-	if err != nil {
+// plan returns a report for each group or transactional id that matches a pattern. The pattern for all names also selects the new
+// ones.
+func (m *move) plan(ctx context.Context, api cli.API) (plan *adminpb.MovesResponse, err error) {
+	if m.selector, err = cli.NewSelector(m.Patterns); err != nil {
 		return nil, err
 	}
-	names, brokerUnknown, err := m.kind.list(ctx, api, selector.ListPattern())
+	plan = &adminpb.MovesResponse{}
+	plan.Moves, err = m.planNames(ctx, api, nil)
+	if err == nil && m.selector.SelectsAll() {
+		plan.NewNames, err = m.planNewNames(ctx, api)
+	}
+	switch _, isUnlisted := errors.AsType[unlistedError](err); {
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
+	case isUnlisted:
+		return nil, fmt.Errorf("nothing was changed, because %w", err)
+	}
+	return plan, err
+}
+
+// unlistedError means that the broker has not listed all its names.
+type unlistedError struct{ error }
+
+// planNames returns a report for each selected name that is not in the earlier reports.
+func (m *move) planNames(ctx context.Context, api cli.API, earlier []*adminpb.MoveReport) ([]*adminpb.MoveReport, error) {
+	names, brokerUnknown, err := m.kind.list(ctx, api, m.selector.ListPattern(), m.warn)
 	_, areGroups := m.kind.(Groups)
 	switch {
 	case err != nil:
 		return nil, err
 	case brokerUnknown != "" && m.to == admin.OwnerKcoord:
-		return nil, fmt.Errorf("nothing was changed, because the broker's %ss cannot be listed: %s", m.kind.noun(), brokerUnknown)
+		return nil, unlistedError{fmt.Errorf("the broker's %ss cannot be listed: %s", m.kind.noun(), brokerUnknown)}
 	case brokerUnknown != "" && areGroups:
-		cli.PrintWarnings([]string{"the broker may keep the copies of deleted groups, because its groups cannot be listed: " + brokerUnknown})
+		m.warn("the broker may keep the copies of deleted groups, because its groups cannot be listed: " + brokerUnknown)
 	}
-	names, noMatch := selector.Select(m.kind.noun(), names)
+	names, noMatch := m.selector.Select(m.kind.noun(), names)
+	isPlanned := map[string]bool{}
+	for _, r := range earlier {
+		isPlanned[r.GetName()] = true
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return isPlanned[name] })
 	progress := cli.NewProgress()
 	defer progress.Clear()
 	progress.Begin("planning", int64(len(names)))
@@ -211,10 +254,7 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 	plan, err := receive(ctx, api.PlanMoves, m.kind.request(m.to, names), func(done int, _ *adminpb.MoveReport) {
 		progress.Add(int64(done) - progress.Done)
 	})
-	switch {
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("nothing was changed: %w", context.Cause(ctx))
-	case noMatch != nil && err == nil:
+	if noMatch != nil && err == nil {
 		return nil, noMatch
 	}
 	for _, r := range plan {
@@ -228,8 +268,17 @@ func (m *move) plan(ctx context.Context, api cli.API) ([]*adminpb.MoveReport, er
 // maxDetailed limits the output: if a command moves more groups or transactional ids than this, it does not print each step.
 const maxDetailed = 10
 
-// apply moves the named groups or transactional ids to their new owner, and prints the results.
-func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*adminpb.MoveReport, error) {
+// apply moves the planned groups or transactional ids to their new owner, and prints the results.
+func (m *move) apply(ctx context.Context, api cli.API, plan *adminpb.MovesResponse) ([]*adminpb.MoveReport, error) {
+	var names []string
+	for _, r := range withStatus(plan.GetMoves(), coordinator.MovePlanned) {
+		names = append(names, r.GetName())
+	}
+	if names == nil && m.admin.IsData() {
+		return nil, m.admin.PrintData(&adminpb.MovesResponse{NewNames: plan.GetNewNames()})
+	} else if names == nil {
+		return nil, nil
+	}
 	bar := cli.NewProgressBar(os.Stderr)
 	results, err := receive(ctx, api.ApplyMoves, m.kind.request(m.to, names), func(done int, r *adminpb.MoveReport) {
 		line := m.formatReport(r)
@@ -248,19 +297,24 @@ func (m *move) apply(ctx context.Context, api cli.API, names []string) ([]*admin
 	}
 	printErr := m.admin.PrintNote(m.summary(results))
 	if m.admin.IsData() {
-		printErr = m.admin.PrintData(&adminpb.MovesResponse{Moves: results})
+		printErr = m.admin.PrintData(&adminpb.MovesResponse{Moves: results, NewNames: plan.GetNewNames()})
 	}
 	if err == nil {
 		return results, printErr
 	}
-	cause := "kcoord stopped or lost its leader"
-	if ctx.Err() != nil {
-		cause = context.Cause(ctx).Error()
-	} else if status.Code(err) != codes.Unavailable {
-		cause = status.Convert(err).Message()
-	}
 	return nil, fmt.Errorf("%s, with %s left: kcoord finishes or undoes the moves that have begun; run the command again for the others",
-		cause, m.count(len(names)-len(results)))
+		causeOf(ctx, err), m.count(len(names)-len(results)))
+}
+
+// causeOf returns why a call has failed.
+func causeOf(ctx context.Context, err error) string {
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx).Error()
+	case status.Code(err) == codes.Unavailable:
+		return "kcoord stopped or lost its leader"
+	}
+	return status.Convert(err).Message()
 }
 
 type movesCall func(context.Context, *adminpb.MovesRequest, ...grpc.CallOption) (grpc.ServerStreamingClient[adminpb.MovesResponse], error)
@@ -285,7 +339,11 @@ func receive(ctx context.Context, call movesCall, req *adminpb.MovesRequest, pro
 }
 
 // refusal returns the error for refused moves, or nil if there are none.
-func (m *move) refusal(refused []*adminpb.MoveReport) error {
+func (m *move) refusal(reports *adminpb.MovesResponse) error {
+	if r := reports.GetNewNames(); has(r, coordinator.MoveRefused) {
+		return cli.Refuse(fmt.Errorf("cannot hand %s to %s: %s", m.newNames(), m.owner, r.GetDetail()))
+	}
+	refused := withStatus(reports.GetMoves(), coordinator.MoveRefused)
 	if len(refused) == 0 {
 		return nil
 	}
@@ -298,7 +356,9 @@ func (m *move) refusal(refused []*adminpb.MoveReport) error {
 
 func (m *move) count(n int) string { return table.Count(int64(n), m.kind.noun()) }
 
-func has(r *adminpb.MoveReport, s coordinator.MoveStatus) bool { return r.GetStatus() == string(s) }
+func has(r interface{ GetStatus() string }, s coordinator.MoveStatus) bool {
+	return r.GetStatus() == string(s)
+}
 
 func withStatus(reports []*adminpb.MoveReport, s coordinator.MoveStatus) (found []*adminpb.MoveReport) {
 	for _, r := range reports {

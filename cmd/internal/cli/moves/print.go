@@ -14,10 +14,11 @@ import (
 
 // printPlan prints a row for each group or transactional id that is not at the requested owner yet. The texts about costs and
 // reasons are long, and many rows share them, so they follow the table as numbered notes.
-func (m *move) printPlan(plan []*adminpb.MoveReport) error {
+func (m *move) printPlan(all *adminpb.MovesResponse) error {
+	plan := all.GetMoves()
 	slices.SortFunc(plan, func(a, b *adminpb.MoveReport) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	if m.admin.IsData() {
-		return m.admin.PrintData(&adminpb.MovesResponse{Moves: plan})
+		return m.admin.PrintData(all)
 	}
 	t := table.New(append(m.kind.columns(), "PLAN")...)
 	var notes []string
@@ -47,7 +48,11 @@ func (m *move) printPlan(plan []*adminpb.MoveReport) error {
 	if n := len(plan) - t.Len() - skipped; n > 0 {
 		notes = append(notes, fmt.Sprintf("Already at %s: %s.", m.owner, m.count(n)))
 	}
-	if err := m.admin.PrintTable(t, "There is nothing to move."); err != nil {
+	empty := "There is nothing to move."
+	if note := m.newNamesNote(all.GetNewNames()); note != "" {
+		notes, empty = append(notes, note), "No existing "+m.kind.noun()+" needs to move."
+	}
+	if err := m.admin.PrintTable(t, empty); err != nil {
 		return err
 	}
 	for _, note := range notes {

@@ -63,6 +63,8 @@ type versions struct {
 type owners struct {
 	Kcoord *int32 `yaml:"kcoord"`
 	Broker *int32 `yaml:"broker"`
+	// NewAtBroker is true if all new ones stay with the broker.
+	NewAtBroker *bool `yaml:"new_at_broker,omitempty"`
 }
 
 type refusals struct {
@@ -110,8 +112,8 @@ func newReport(s *adminpb.DescribeStatusResponse) *report {
 		Setup:    setup{Kind: node.GetCondition().GetSetup(), Advertised: node.GetAdvertised(), Upstream: node.GetUpstream(), Page: node.GetPage()},
 		Quorum:   quorumOf(s),
 		Versions: versions{IsDowngrading: s.GetDowngrading(), Kcoord: node.GetVersion(), Records: s.MetadataVersion},
-		Groups:   owners{Kcoord: s.Groups, Broker: s.BrokerGroups},
-		TxnIDs:   owners{Kcoord: s.TransactionalIds, Broker: s.BrokerTransactionalIds},
+		Groups:   owners{Kcoord: s.Groups, Broker: s.BrokerGroups, NewAtBroker: s.NewGroupsAtBroker},
+		TxnIDs:   owners{Kcoord: s.TransactionalIds, Broker: s.BrokerTransactionalIds, NewAtBroker: s.NewTxnsAtBroker},
 		Refusals: refusals{Groups: s.RefusedGroups, OldClients: s.RefusedOldClients},
 	}
 	if c := node.GetCondition(); c != nil {

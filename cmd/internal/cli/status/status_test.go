@@ -32,6 +32,7 @@ func healthyServer() server {
 	return server{responses: map[string]*[]string{
 		"DescribeNode":     {`version: "1.0.0" upstream: "b:1" condition {setup: "sidecar" node_id: 2 brokers: [1, 2]}`},
 		"DescribeQuorum":   {`leader_id: 1 voters {node_id: 1 silent_ms: -1} voters {node_id: 2}`},
+		"DescribeNewNames": {``},
 		"SurveyGroups":     {`attention {} totals {groups: 5 broker_groups: 2}`},
 		"DescribeVersions": {`metadata_version: "4.1-IV1"`},
 

@@ -109,6 +109,8 @@ func (r *report) formatOwners(o owners) string {
 		return atBroker
 	case r.isDev():
 		return own
+	case o.NewAtBroker != nil && *o.NewAtBroker:
+		return own + ", " + atBroker + ", which gets new ones"
 	}
 	return own + ", " + atBroker
 }

@@ -74,6 +74,9 @@ func (r *reporter) refuse(rep Report, reason error) {
 	}
 }
 
+// Refusal returns the report of a refusal that is not about one name.
+func Refusal(reason error) Report { return Report{Status: Refused, Detail: refusalText(reason)} }
+
 // refusalText returns the reason of a refusal. It replaces Go's words for a timeout, which name no cause and no remedy.
 func refusalText(reason error) string {
 	const tooSlow = "the broker or kcoord's storage did not answer in time: run the command again"

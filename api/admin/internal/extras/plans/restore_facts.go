@@ -124,12 +124,12 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 func (pl *Planner) readGroupToRestore(ctx context.Context, id string, mayAskBroker bool) (*inspect.Group, error) {
 	g, err := pl.readGroup(ctx, id, mayAskBroker)
 	isMissingAtBroker := err == nil && g.IsAtBroker && g.IsMissing()
-	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // look up the group's owner again, because the setting broker.groups may just have changed
+	if n := pl.Inspector.Node(); n != nil && (inspect.IsAtBroker(err) || isMissingAtBroker) { // look up the group's owner again, because the owner of new groups may just have changed
 		n.Owners(ctx, []ownership.Question{{Name: entity.Name{Kind: entity.Group, ID: id}, Recheck: true, NoWait: true}})
 		g, err = pl.readGroup(ctx, id, mayAskBroker)
 	}
 	if inspect.IsAtBroker(err) { // the error advises moving the group to kcoord, which is impossible for a deleted group
-		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, exclude it from broker.groups instead, and run kcoord config reload for each node", err)
+		err = status.Errorf(codes.NotFound, "%v; if the group was deleted, it counts as new: let kcoord own new groups with kcoord groups take '.*', and exclude it from broker.groups", err)
 	}
 	return g, err
 }
