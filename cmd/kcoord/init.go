@@ -13,11 +13,13 @@ import (
 )
 
 type initCommand struct {
-	Nodes []string `placeholder:"HOST" help:"The machines of all brokers, in the same order everywhere. The first three vote in the quorum, or the first five if there are that many. Run the command last on the first machine."`
+	Nodes []string `placeholder:"HOST" help:"The machines that get a sidecar, in the same order everywhere. The first three vote in the quorum, or the first five if there are that many. Run the command last on the first machine."`
 	Join  bool     `help:"Add or replace a machine, and fail unless the quorum answers. --nodes then needs only this machine and some that run."`
 	CA    string   `name:"ca" placeholder:"FILE" help:"PEM file with the authority of the brokers' certificates."`
 
 	Account             string `placeholder:"NAME" help:"With SASL: the user of kcoord's account (default: kcoord)."`
+
+	BeforeBroker bool `hidden:""` // the broker's unit passes this flag before each start
 	AccountPasswordFile string `placeholder:"FILE" help:"With SASL: file with the account's password. Without it, the first run asks."`
 	AccountCertificate  string `placeholder:"FILE" help:"With mutual TLS: PEM file with the account's certificate and key."`
 
@@ -31,7 +33,7 @@ type initCommand struct {
 
 // Help implements kong.HelpProvider.
 func (*initCommand) Help() string {
-	return "Run it with sudo, in a folder with node.pem and quorum-ca.pem. It writes kcoord's settings, starts kcoord, and prints the broker's new lines. " +
+	return "Run it with sudo, in a folder with node.pem and quorum-ca.pem. It writes kcoord's settings, and starts kcoord. The broker moves behind kcoord at its next start. " +
 		"It neither edits server.properties nor restarts the broker. Run it again to continue after an error, or to install a renewed certificate. It remembers its flags."
 }
 
@@ -41,6 +43,9 @@ func (c *initCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if c.BeforeBroker {
+		return setup.BeforeBroker(ctx, machine, os.Stdout)
+	}
 	plan, err := setup.Prepare(ctx, machine, setup.Options{
 		Nodes: c.Nodes, Join: c.Join, Properties: c.Properties, Unit: c.Unit, CA: c.CA, QuorumPort: c.QuorumPort, ClusterID: c.ClusterID,
 		Account: c.Account, AccountPasswordFile: c.AccountPasswordFile, AccountCertificate: c.AccountCertificate,
@@ -49,9 +54,7 @@ func (c *initCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := plan.Print(os.Stdout); err != nil {
-		return err
-	}
+	plan.Print(os.Stdout)
 	if !plan.IsEmpty() {
 		if isConfirmed, err := c.Confirm(ctx, &cli.AdminFlags{}, "set up this machine"); !isConfirmed {
 			return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -96,6 +97,8 @@ type Config struct {
 	Ignored []string
 	// propertiesFile is the path of the properties file, or "". Only Load sets it.
 	propertiesFile string
+	// moveFile is where kcoord init puts the lines that the broker gets after those of propertiesFile. The file may not exist.
+	moveFile string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
 	Unsupported []string
 	// Warnings describes valid settings that may not have the intended effect.
@@ -202,7 +205,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 			return Config{}, client.explainError(err)
 		}
 	}
-	c.propertiesFile = propertiesFile
+	c.propertiesFile, c.moveFile = propertiesFile, filepath.Join(filepath.Dir(sources.YAML), MoveFile)
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
 	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings, warnOfAdminVariable(all))
 	for _, key := range slices.Sorted(maps.Keys(settings)) {

@@ -48,6 +48,9 @@ func (l Listener) CheckLoopbackLimit(broker map[string]string) error {
 		"add %[2]s:%d to the line %s of server.properties, and restart the broker", limit, loopback.Host, maxInt32, overridesKey)
 }
 
+// MoveFile is the name of the file with the lines that move a broker behind its sidecar. It lies beside kcoord's own settings.
+const MoveFile = "move.properties"
+
 // BrokersFile is the present content of the properties file.
 type BrokersFile struct {
 	Values   map[string]string
@@ -67,8 +70,9 @@ func (c Config) ReadBrokersFile() (f BrokersFile, err error) {
 	f.settings, err = textReader{isLenient: true}.readProperties(c.propertiesFile, os.Environ(), func(key string) bool {
 		return slices.Contains(used, key) || strings.HasSuffix(key, clientAuthKey)
 	})
+	moved, _ := textReader{}.readProperties(c.moveFile, nil, func(string) bool { return false }) // only kcoord init writes this file
 	f.Values = map[string]string{}
-	for _, s := range f.settings {
+	for _, s := range slices.Concat(f.settings, moved) {
 		f.Values[s.Key] = s.Value
 	}
 	return f, err

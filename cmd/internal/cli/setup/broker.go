@@ -29,9 +29,9 @@ type broker struct {
 
 	id         int
 	listeners  []endpoint
-	advertised []endpoint  // Kafka's default if the key is not set
-	protocols  [][2]string // the protocol map in its order; Kafka's default if the key is not set
-	clients    []listener
+	advertised []endpoint        // Kafka's default if the key is not set
+	protocols  [][2]string       // the protocol map in its order; Kafka's default if the key is not set
+	taken      []listener        // all listeners but the controllers', with the one for replication last
 	ports      []int             // the ports that the file names, and those that init has chosen
 	copied     map[string]string // the settings to copy into kcoord.yaml, because they use the broker's environment or the move to loopback changes them
 }
@@ -43,9 +43,10 @@ type endpoint struct {
 	text string
 }
 
-// listener is a listener for clients.
+// listener is a listener whose port kcoord takes.
 type listener struct {
 	name              string
+	isForReplication  bool
 	bound, advertised config.Address
 	loopback          config.Address // where the broker listens after the move
 	protocol          config.Protocol
@@ -54,11 +55,12 @@ type listener struct {
 	tls               []value
 }
 
-// hop returns the security protocol that kcoord uses to forward this listener's clients to the broker. The protocol includes TLS
-// only if the listener asks for client certificates, because kcoord then needs TLS to present a certificate to the broker.
+// hop returns the security protocol that kcoord uses to forward this listener's clients to the broker. It keeps TLS if the listener
+// asks for client certificates, because kcoord must then present one. It also keeps TLS for replication, because the broker connects
+// to the other brokers with this protocol.
 func (l listener) hop() config.Protocol {
 	switch {
-	case l.clientAuth != "":
+	case l.clientAuth != "", l.isForReplication:
 		return l.protocol
 	case l.protocol.HasSASL():
 		return config.SASLPlaintext
@@ -117,19 +119,7 @@ func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, err
 	b := &broker{file: file, copied: map[string]string{}}
 	controllers := list(strings.ToUpper(b.get("controller.listener.names").text))
 	b.readEndpoints(controllers)
-	replication := b.get("inter.broker.listener.name")
-	if replication.text == "" {
-		replication = b.get("security.inter.broker.protocol")
-	}
-	internal := append(controllers, strings.ToUpper(cmp.Or(replication.text, "PLAINTEXT")), strings.ToUpper(b.get("control.plane.listener.name").text))
-	for _, e := range b.listeners {
-		if !slices.Contains(internal, e.name) {
-			b.clients = append(b.clients, b.readListener(e, canonicalName))
-		}
-	}
-	if b.clients == nil {
-		b.refuse(b.get(listenersKey), productionPage, "no listener is only for clients: add one for replication, and name it in inter.broker.listener.name")
-	}
+	b.readListeners(append(controllers, strings.ToUpper(b.get("control.plane.listener.name").text)), canonicalName)
 	b.readID()
 	for _, e := range file.Entries {
 		if !config.IsReadFromProperties(e.Key) {
@@ -143,6 +133,25 @@ func readBroker(file *config.PropertiesFile, canonicalName string) (*broker, err
 		b.copied[overridesKey] = b.get(overridesKey).text
 	}
 	return b, b.err
+}
+
+func (b *broker) readListeners(controllers []string, canonicalName string) {
+	replication := strings.ToUpper(cmp.Or(b.get("inter.broker.listener.name").text, b.get("security.inter.broker.protocol").text, "PLAINTEXT"))
+	for _, isForReplication := range []bool{false, true} {
+		for _, e := range b.listeners {
+			if !slices.Contains(controllers, e.name) && isForReplication == (e.name == replication) {
+				b.taken = append(b.taken, b.readListener(e, isForReplication, canonicalName))
+			}
+		}
+	}
+	if b.taken == nil {
+		b.refuse(b.get(listenersKey), productionPage, "this process is only a controller, and needs no sidecar: name a broker's file with --properties")
+	}
+	for _, l := range b.taken {
+		if l.protocol.HasSASL() && l.mechanism == "" && (!l.isForReplication || len(b.taken) == 1) {
+			b.refuse(b.getFor(l, mechanismsKey), kerberosPage, "listener %s has neither SCRAM nor PLAIN: enable one of them, or write kcoord's settings by hand", l.name)
+		}
+	}
 }
 
 func (b *broker) readID() {
@@ -160,6 +169,9 @@ var portOfVoter = regexp.MustCompile(`:(\d+)$`)
 
 func (b *broker) readEndpoints(controllers []string) {
 	b.listeners, b.advertised = b.endpoints(listenersKey), b.endpoints(advertisedKey)
+	if b.listeners == nil { // Kafka's default
+		b.listeners = []endpoint{{"PLAINTEXT", config.Address{Port: 9092}, "PLAINTEXT://:9092"}}
+	}
 	if b.advertised == nil {
 		b.advertised = slices.DeleteFunc(slices.Clone(b.listeners), func(e endpoint) bool { return slices.Contains(controllers, e.name) })
 	}
@@ -223,8 +235,8 @@ func (b *broker) givePort(wanted, step int) int {
 // Linux's ephemeral port range, so that an outgoing connection cannot take the broker's port while the broker is stopped.
 const loopbackPorts = 19000
 
-func (b *broker) readListener(e endpoint, canonicalName string) listener {
-	l := listener{name: e.name, bound: e.Address, advertised: e.Address}
+func (b *broker) readListener(e endpoint, isForReplication bool, canonicalName string) listener {
+	l := listener{name: e.name, isForReplication: isForReplication, bound: e.Address, advertised: e.Address}
 	l.loopback = config.Address{Host: "127.0.0.1", Port: b.givePort(loopbackPorts+e.Port%1000, 1)}
 	if i := slices.IndexFunc(b.advertised, func(a endpoint) bool { return a.name == e.name }); i >= 0 {
 		l.advertised = b.advertised[i].Address
@@ -263,14 +275,14 @@ func (b *broker) allow(l listener, page, key string, allowed ...string) {
 // passwordMechanisms lists the SASL mechanisms that use a password, the preferred one first.
 var passwordMechanisms = []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"}
 
+const mechanismsKey = "sasl.enabled.mechanisms"
+
 func (b *broker) mechanism(l listener) string {
-	v := b.getFor(l, "sasl.enabled.mechanisms")
 	for _, m := range passwordMechanisms {
-		if slices.Contains(list(v.text), m) {
+		if slices.Contains(list(b.getFor(l, mechanismsKey).text), m) {
 			return m
 		}
 	}
-	b.refuse(v, kerberosPage, "listener %s has neither SCRAM nor PLAIN: enable one of them, or write kcoord's settings by hand", l.name)
 	return ""
 }
 
@@ -324,11 +336,15 @@ func (l listener) tlsValue(key string) value {
 
 // account chooses the broker listener on which kcoord logs in with its own account. It avoids a listener that is advertised on
 // loopback, because kcoord must reach the other brokers too. It prefers one that authenticates clients, so that kcoord gets a
-// principal of its own.
+// principal of its own. It uses the listener for replication only if no other one suits, because that one may admit only brokers.
 func (b *broker) account() listener {
 	rank := func(l listener) int {
 		switch {
+		case l.protocol.HasSASL() && l.mechanism == "":
+			return 6
 		case isLoopback(l.advertised.Host):
+			return 5
+		case l.isForReplication:
 			return 4
 		case l.protocol == config.SASLSSL:
 			return 0
@@ -339,15 +355,15 @@ func (b *broker) account() listener {
 		}
 		return 3
 	}
-	return slices.MinFunc(b.clients, func(x, y listener) int { return rank(x) - rank(y) })
+	return slices.MinFunc(b.taken, func(x, y listener) int { return rank(x) - rank(y) })
 }
 
 func (b *broker) hasTLS() bool {
-	return slices.ContainsFunc(b.clients, func(l listener) bool { return l.protocol.HasTLS() })
+	return slices.ContainsFunc(b.taken, func(l listener) bool { return l.protocol.HasTLS() })
 }
 
 func (b *broker) hasMutualTLS() bool {
-	return slices.ContainsFunc(b.clients, func(l listener) bool { return l.clientAuth != "" })
+	return slices.ContainsFunc(b.taken, func(l listener) bool { return l.clientAuth != "" })
 }
 
 func isLoopback(host string) bool {

@@ -70,7 +70,7 @@ func (p *Plan) planCertificates() error {
 	account := cmp.Or(p.options.AccountCertificate, firstFile(installed(accountFile)))
 	switch l := p.broker.account(); {
 	case !p.broker.hasMutualTLS() && p.options.AccountCertificate != "":
-		return usererror.Errorf("no listener for clients asks for certificates: remove --account-certificate")
+		return usererror.Errorf("no listener asks for certificates: remove --account-certificate")
 	case account == "" && (l.clientAuth == ssl.ClientAuthRequired || l.clientAuth != "" && l.mechanism == ""):
 		return refuse(mutualTLSPage, "listener %s asks for certificates: give one for kcoord's account with --account-certificate FILE", l.name)
 	case account != "" && p.broker.hasMutualTLS():
@@ -134,7 +134,7 @@ func (p *Plan) planIssuer() (string, error) {
 		return "", refuse(mutualTLSPage, "%s is damaged: %w", path, err)
 	}
 	issuer := stores.Certificate()
-	for _, l := range p.broker.clients {
+	for _, l := range p.broker.taken {
 		if l.tlsValue(truststoreKey).text == "" {
 			continue
 		}

@@ -17,6 +17,29 @@ import (
 
 const testIssuer = "-----BEGIN CERTIFICATE-----\nISSUER\n-----END CERTIFICATE-----\n"
 
+const securedBroker = `node.id=1
+process.roles=broker,controller
+controller.quorum.voters=1@kafka1.example.com:9090,2@kafka2.example.com:9090,3@kafka3.example.com:9090
+controller.listener.names=CONTROLLER
+log.dirs=/var/lib/kafka
+
+listeners=CLIENT://:9093,INTERNAL://:9091,CONTROLLER://:9090
+advertised.listeners=CLIENT://kafka1.example.com:9093,INTERNAL://kafka1.example.com:9091
+listener.security.protocol.map=CLIENT:SASL_SSL,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT
+inter.broker.listener.name=INTERNAL
+
+ssl.keystore.type=PKCS12
+ssl.keystore.location=/etc/kafka/broker.p12
+ssl.keystore.password=STORE-SECRET
+listener.name.client.sasl.enabled.mechanisms=SCRAM-SHA-512
+listener.name.client.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:admin;User:ANONYMOUS
+
+min.insync.replicas=2
+log.cleaner.dedupe.buffer.size=8388608
+`
+
 type fataler interface{ Fatalf(string, ...any) }
 
 func write(t fataler, path, text string) string {
@@ -45,7 +68,9 @@ func (d derivation) of(t fataler, text string, earlier []line) (_ derivation, er
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	undoMove(file, earlier)
+	if _, key := undoMove(file, earlier); key != "" {
+		t.Fatalf("%s seems to have changed", key)
+	}
 	if d.broker, err = readBroker(file, "kafka1.example.com"); err != nil {
 		return d, err
 	}
@@ -55,7 +80,12 @@ func (d derivation) of(t fataler, text string, earlier []line) (_ derivation, er
 	return d, err
 }
 
-// verify checks a derivation before the move, after it, and after it is undone.
+// backText returns lines that undo a move, as release 0.8.0 has told operators to append them.
+func backText(lines []line) string {
+	return join(lines, "", func(l line) string { return l.Key + "=" + escape(l.Back) + "\n" })
+}
+
+// verify checks a derivation before the move, after an operator has appended its lines, and after that is undone.
 func (d derivation) verify(t fataler, text string) {
 	moved := text + "\n" + moveText(d.lines)
 	var first config.Config
@@ -71,14 +101,14 @@ func (d derivation) verify(t fataler, text string) {
 		if i == 0 {
 			first = c
 		}
-		for j, l := range d.broker.clients {
+		for j, l := range d.broker.taken {
 			got := c.Listeners[j].SSL
 			if got != first.Listeners[j].SSL || got.ChecksClients() != (l.clientAuth != "") || got.KeystorePassword != l.tlsValue("ssl.keystore.password").text {
 				t.Fatalf("in run %d, listener %s has %+v", i+2, l.name, got)
 			}
 		}
-		if err := checkFit(c, d.broker); err != nil {
-			t.Fatalf("%v", err)
+		if missing, err := missingListeners(c, d.broker); err != nil || missing != nil {
+			t.Fatalf("the settings lack %v: %v", missing, err)
 		}
 	}
 	if lines := moveText(d.lines) + backText(d.lines); strings.Contains(lines, "SECRET") {
@@ -98,7 +128,7 @@ func TestDerive(t *testing.T) {
 				return ""
 			}
 			if td.HasArg("production") {
-				text = strings.ReplaceAll(read(t, "../../../../test/setups/production/testdata/server.properties"), "NUMBER", "1")
+				text = securedBroker
 			}
 			d := derivation{folder: folder, hosts: []string{"kafka1.example.com", "kafka2.example.com", "kafka3.example.com"}}
 			show := []string{"listener", "advertised", "ssl", "upstream", "max"}
@@ -127,14 +157,14 @@ func TestDerive(t *testing.T) {
 				}
 			}
 			if !td.HasArg("show") {
-				fmt.Fprintf(&out, "-- move\n%s-- back\n%s", moveText(d.lines), backText(d.lines))
+				fmt.Fprintf(&out, "-- move\n%s", moveText(d.lines))
 			}
 			return strings.ReplaceAll(out.String(), folder, "DIR")
 		})
 	})
 }
 
-// Whatever ports and protocols a broker has, no port is used twice, and only loopback is left to its listeners for clients.
+// Whatever ports and protocols a broker has, no port is used twice, and only loopback is left to its listeners.
 func TestRandomBrokers(t *testing.T) {
 	folder := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
@@ -162,9 +192,9 @@ func TestRandomBrokers(t *testing.T) {
 				t.Fatalf("kcoord uses the broker's port %d:\n%s", port, d.settings)
 			}
 		}
-		for i, entry := range list(d.lines[0].Move)[1:] {
-			port := d.broker.clients[i].loopback.Port
-			if entry != fmt.Sprintf("L-%d://127.0.0.1:%d", i+1, port) || slices.Contains(ports, port) {
+		for i, entry := range list(d.lines[0].Move) {
+			port := d.broker.taken[(i+len(d.broker.taken)-1)%len(d.broker.taken)].loopback.Port // L-0 is last
+			if entry != fmt.Sprintf("L-%d://127.0.0.1:%d", i, port) || slices.Contains(ports, port) {
 				t.Fatalf("the move has %s", d.lines[0].Move)
 			}
 			ports = append(ports, port)

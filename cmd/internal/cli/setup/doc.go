@@ -1,13 +1,15 @@
 // Package setup does the work of kcoord init: it sets up a sidecar that takes the ports of this machine's broker.
 //
 // It reads the broker's listeners (broker.go), and derives kcoord's settings (settings.go) and the broker's new lines
-// (lines.go). Prepare compares these with the machine, and changes nothing. Plan.Apply then makes the changes.
+// (lines.go). Prepare compares these with the machine, and changes nothing. Plan.Apply then makes the changes. The broker moves behind
+// kcoord at its next start (move.go).
 //
 // These rules hold:
 //
 //   - No step stops or restarts the broker, or edits its server.properties.
 //   - A plan has only the steps that are missing. So an interrupted run continues, and a second run has no steps.
 //   - A file is replaced only if it has the checksum that init has recorded, or if it is the package's (files.go).
+//     An edited kcoord.yaml only gets the listeners that it lacks (edited.go).
 //   - A machine that finds a running quorum joins it, and takes the settings that must be equal from there (join.go).
 //   - Passwords are written only to kcoord.yaml.
 package setup

@@ -10,15 +10,16 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/text/textfile"
 )
 
 // paths are the folders that kcoord's installation packages use.
-type paths struct{ etc, data, dropIns, units string }
+type paths struct{ etc, data, dropIns, units, movedCopy string }
 
 func pathsBelow(root string) paths {
-	return paths{root + "/etc/kcoord", root + "/var/lib/kcoord", root + "/usr/share/kcoord/sidecar", root + "/etc/systemd/system"}
+	return paths{root + "/etc/kcoord", root + "/var/lib/kcoord", root + "/usr/share/kcoord/sidecar", root + "/etc/systemd/system", root + "/run/kcoord-broker.properties"}
 }
 
 func (p paths) own(name string) string { return filepath.Join(p.etc, name) }
@@ -32,8 +33,7 @@ const (
 	brokerCAFile = "broker-ca.pem"
 	accountFile  = "account.pem"
 	issuerFile   = "issuer.pem"
-	moveFile     = "move.properties"
-	backFile     = "back.properties"
+	moveFile     = config.MoveFile
 	recordFile   = "init.json"
 )
 
@@ -79,6 +79,10 @@ type record struct {
 	Lines      []line              `json:"lines"`
 	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
 	Joined     *joined             `json:"joined,omitempty"`
+	// Appended has the lines of an earlier move, while server.properties still contains them.
+	Appended []line `json:"appended,omitempty"`
+	// MustMove is true once clients may depend on this sidecar. The broker then never starts with its own ports.
+	MustMove bool `json:"mustMove,omitempty"`
 
 	// These are the flags of the latest run. The files that the other flags name are installed, and need not be given again.
 	Nodes      []string `json:"nodes,omitempty"`

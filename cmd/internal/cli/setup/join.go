@@ -31,7 +31,7 @@ func (p *Plan) findQuorum(ctx context.Context) error {
 	running, err := p.machine.inquire(ctx, q, p.options.ClusterID)
 	switch isAbsent := errors.Is(err, quorumsetup.ErrNoQuorum); {
 	case isAbsent && !p.options.Join:
-		p.record.Joined = nil
+		p.record.Joined, p.record.MustMove = nil, p.wasAppended
 		return nil
 	case isAbsent:
 		return refuse(brokersPage, "%w: name running machines in --nodes, open their quorum port, and use a certificate from their authority", err)
@@ -41,12 +41,6 @@ func (p *Plan) findQuorum(ctx context.Context) error {
 	// A new node becomes a voter if the quorum now has an even number of voters. One more voter then lets the quorum survive one
 	// more failure.
 	isVoter := slices.ContainsFunc(running.Voters, func(id int32) bool { return int(id) == p.broker.id }) || len(running.Voters)%2 == 0
-	p.record.Joined = &joined{IsVoter: isVoter, Inherited: running.Inherited}
+	p.record.Joined, p.record.MustMove = &joined{IsVoter: isVoter, Inherited: running.Inherited}, true
 	return nil
-}
-
-// awaitsMove reports whether init must leave kcoord stopped on a machine that joins a running quorum. kcoord check needs a running
-// broker, and this broker must stay down until it has moved behind kcoord. kcoord then starts with the broker.
-func (p *Plan) awaitsMove() bool {
-	return p.node.joined != nil && !p.brokers.isActive() && !p.service.isActive()
 }

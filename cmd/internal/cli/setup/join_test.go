@@ -66,7 +66,7 @@ func TestStoppedBrokerDoesNotStartBeforeItsMove(t *testing.T) {
 	s.options.Join, s.options.Nodes, s.isBrokerStopped = true, s.options.Nodes[:2], true
 	s.runQuorum("", 2, 3, 4)
 	_, next := s.mustInit()
-	if s.isRunning || !s.isEnabled || !s.isTied || strings.Contains(fmt.Sprint(s.calls), "check") || !strings.Contains(next, "will start with the broker") {
+	if !s.isRunning || !s.isTied || strings.Contains(fmt.Sprint(s.calls), "check") || !strings.Contains(next, "systemctl start broker.service") || !strings.Contains(s.startBroker(), movedListeners) {
 		t.Errorf("init has run %q, and says:\n%s", s.calls, next)
 	}
 	if plan, _, err := s.changesNothing(); err != nil {

@@ -16,11 +16,11 @@ import (
 type line struct {
 	Key    string `json:"key"`
 	Move   string `json:"move"`
-	Back   string `json:"back"`
+	Back   string `json:"back"`   // the value before the move
 	WasSet bool   `json:"wasSet"` // if false, the file did not set the key, and Back is the value that applied by default
 }
 
-// lines returns the edits of server.properties that move the broker's client listeners to a loopback address. issuer is the PEM
+// lines returns the edits of server.properties that move the broker's listeners to a loopback address. issuer is the PEM
 // certificate of the authority with which kcoord signs certificates on behalf of clients.
 func (b *broker) lines(issuer string) (all []line) {
 	add := func(key, move, implied string) {
@@ -28,7 +28,7 @@ func (b *broker) lines(issuer string) (all []line) {
 		all = append(all, line{Key: key, Move: move, Back: cmp.Or(strings.TrimSpace(v.Value), implied), WasSet: v.Line != 0})
 	}
 	bound, advertised, protocols := slices.Clone(b.listeners), slices.Clone(b.advertised), slices.Clone(b.protocols)
-	for _, l := range b.clients {
+	for _, l := range b.taken {
 		hasName := func(e endpoint) bool { return e.name == l.name }
 		bound[slices.IndexFunc(bound, hasName)].text = l.name + "://" + l.loopback.String()
 		full := endpoint{l.name, l.advertised, l.name + "://" + l.advertised.String()}
@@ -39,7 +39,7 @@ func (b *broker) lines(issuer string) (all []line) {
 		}
 		protocols[slices.IndexFunc(protocols, func(p [2]string) bool { return p[0] == l.name })][1] = string(l.hop())
 	}
-	add(listenersKey, joinEndpoints(bound), "")
+	add(listenersKey, joinEndpoints(bound), joinEndpoints(b.listeners))
 	if b.get(advertisedKey).text == "" || !slices.Equal(advertised, b.advertised) {
 		add(advertisedKey, joinEndpoints(advertised), joinEndpoints(b.advertised))
 	}
@@ -49,7 +49,7 @@ func (b *broker) lines(issuer string) (all []line) {
 	if overrides := b.overridesAfterMove(); overrides != "" {
 		add(overridesKey, overrides, "")
 	}
-	for _, l := range b.clients {
+	for _, l := range b.taken {
 		if file := l.tlsValue(truststoreKey); file.text != "" {
 			add(l.ownKey(truststoreKey), b.loopbackTruststore(l), file.Value)
 		} else if text := l.tlsValue(trustedTextKey); text.text != "" {
@@ -99,34 +99,33 @@ func join[T any](all []T, separator string, text func(T) string) string {
 	return strings.Join(texts, separator)
 }
 
-// undoMove changes the parsed properties file back to its values from before the broker's listeners moved to loopback. A later
-// run of kcoord init thus derives the same settings as the first. undoMove reports whether it had to change a value.
-func undoMove(file *config.PropertiesFile, lines []line) (hasMoved bool) {
-	withoutSpaces := func(text string) string { return strings.Join(strings.Fields(text), "") }
+// undoMove takes the lines of a move out of the parsed file, in case an operator has appended them. It reports whether the file had
+// any of them. It also returns a key that has neither its value from before the move nor the one from after it, or "".
+func undoMove(file *config.PropertiesFile, lines []line) (wasAppended bool, changedKey string) {
+	isSame := func(a, b string) bool {
+		return strings.Join(strings.Fields(a), "") == strings.Join(strings.Fields(b), "")
+	}
 	for _, l := range lines {
-		i := slices.IndexFunc(file.Entries, func(e properties.Entry) bool {
-			text := withoutSpaces(e.Value)
-			return e.Key == l.Key && (text == withoutSpaces(l.Move) || text == withoutSpaces(l.Back))
-		})
-		if i < 0 {
+		i := slices.IndexFunc(file.Entries, func(e properties.Entry) bool { return e.Key == l.Key })
+		if i < 0 && !l.WasSet {
 			continue
 		}
-		hasMoved = hasMoved || withoutSpaces(file.Entries[i].Value) != withoutSpaces(l.Back)
+		if i < 0 || !isSame(cmp.Or(file.Entries[i].Value, l.Back), l.Back) && !isSame(file.Entries[i].Value, l.Move) {
+			changedKey = cmp.Or(changedKey, l.Key)
+			continue
+		}
+		wasAppended = wasAppended || !isSame(l.Move, l.Back) && isSame(file.Entries[i].Value, l.Move)
 		if l.WasSet {
 			file.Entries[i].Value = l.Back
 		} else {
 			file.Entries = slices.Delete(file.Entries, i, i+1)
 		}
 	}
-	return hasMoved
+	return wasAppended, changedKey
 }
 
 func moveText(lines []line) string {
 	return join(lines, "", func(l line) string { return l.Key + "=" + escape(l.Move) + "\n" })
-}
-
-func backText(lines []line) string {
-	return join(lines, "", func(l line) string { return l.Key + "=" + escape(l.Back) + "\n" })
 }
 
 // escape returns a value as one line of printable ASCII.

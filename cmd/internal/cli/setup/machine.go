@@ -30,9 +30,9 @@ type Machine struct {
 	names    []string
 	operator string // the caller of sudo, or ""
 	program  string // the path of the running kcoord executable
-	// run runs a command as the given user, or as root if the user is nil. If out is not nil, it writes the command's output to
-	// out. Otherwise it returns the output.
-	run func(ctx context.Context, as *syscall.Credential, out io.Writer, command ...string) (string, error)
+	// run runs a command as the given user, or as root if the user is nil. It returns the output, even after a failure. The command's
+	// messages go to progress, or into the error if progress is nil.
+	run func(ctx context.Context, as *syscall.Credential, progress io.Writer, command ...string) (string, error)
 	// inquire asks other machines for a running quorum. Outside tests, it is quorumsetup.Inquire.
 	inquire func(ctx context.Context, q config.Quorum, clusterID string) (*quorumsetup.Running, error)
 }
@@ -63,15 +63,15 @@ func canonicalName(ctx context.Context, name string) string {
 	return addresses[0].String()
 }
 
-func run(ctx context.Context, as *syscall.Credential, out io.Writer, command ...string) (string, error) {
+func run(ctx context.Context, as *syscall.Credential, progress io.Writer, command ...string) (string, error) {
 	var output, complaint strings.Builder
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Dir, cmd.Env = "/", []string{"PATH=" + os.Getenv("PATH")} // keep only PATH, because kcoord's systemd service will not get settings from the operator's variables either
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.Stdout, cmd.Stderr = cmp.Or[io.Writer](out, &output), cmp.Or[io.Writer](out, &complaint)
+	cmd.Stdout, cmd.Stderr = &output, cmp.Or[io.Writer](progress, &complaint)
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("`%s` failed: %s", shell.Command("%s", command), cmp.Or(strings.TrimSpace(complaint.String()), err.Error()))
+		return output.String(), fmt.Errorf("`%s` failed: %s", shell.Command("%s", command), cmp.Or(strings.TrimSpace(complaint.String()), err.Error()))
 	}
 	return strings.TrimSpace(output.String()), nil
 }
@@ -82,11 +82,13 @@ const kcoordUnit = guard.SidecarUnit
 type unit map[string]string
 
 func (m Machine) unit(ctx context.Context, name string) (unit, error) {
-	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,BindsTo,User,DynamicUser,MainPID,Wants", "--", name)
+	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload,BindsTo,User,DynamicUser,MainPID,Wants", "--", name)
 	return guard.Properties(text), err
 }
 
 func (u unit) isActive() bool { return u["ActiveState"] == "active" }
+
+func (u unit) user() string { return cmp.Or(u["User"], "root") }
 
 // unitName matches the unit names that are safe in the drop-in files, because neither a shell nor systemd interprets their
 // characters.
@@ -103,12 +105,6 @@ func (m Machine) brokerUnit(ctx context.Context, name string) (unit, error) {
 		return nil, refuse(productionPage, "%s has DynamicUser=yes, but kcoord recognizes its broker by a fixed user: give it one", u["Id"])
 	}
 	return u, nil
-}
-
-// environment returns the variables of a unit's process, for the broker's config providers.
-func (m Machine) environment(u unit) []string {
-	text, _ := os.ReadFile(filepath.Join(m.root+"/proc", u["MainPID"], "environ")) // a missing variable is reported where it is needed
-	return strings.Split(string(text), "\x00")
 }
 
 // user returns the user id and the group ids of a user. It runs id(1), which also knows the users of a directory service.

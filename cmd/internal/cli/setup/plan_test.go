@@ -46,6 +46,9 @@ type site struct {
 	brokerGroup                  uint32 // a member can read the broker's files
 	brokerUser                   string
 	brokerProperties             string // more lines for systemctl show
+	brokerEnvironment            string
+	hasLeader                    bool
+	findings                     string // the output of kcoord check
 	members                      map[string]bool
 	isRunning, isGuarded, isTied bool
 	isBrokerStopped, isEnabled   bool
@@ -76,10 +79,10 @@ func newSite(t *testing.T) *site {
 		Nodes: []string{"kafka1.example.com", "kafka2.example.com", "kafka3.example.com"}, Unit: "broker", ClusterID: "kcoord", CA: s.ca.Truststore,
 		AccountPasswordFile: write(t, root+"/home/operator/password", "ACCOUNT-SECRET\n"),
 		AskPassword:         func() (string, error) { return "", errors.New("there is no terminal") },
-		Properties: write(t, root+"/etc/kafka/server.properties", strings.NewReplacer("NUMBER", "1", "KEYSTORE_PASSWORD", "STORE-SECRET", "/etc/", root+"/etc/").
-			Replace(read(t, "../../../../test/setups/production/testdata/server.properties"))),
+		Properties:          write(t, root+"/etc/kafka/server.properties", strings.ReplaceAll(securedBroker, "/etc/", root+"/etc/")),
 	}
 	write(t, root+"/etc/kafka/broker.p12", "")
+	write(t, root+"/run/other", "")
 	if err := os.Chown(root+"/etc/kafka", -1, int(s.brokerGroup)); err != nil {
 		t.Fatal(err)
 	}
@@ -110,6 +113,12 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 		return "", nil
 	case command[0] == "test":
 		return "", fs.ErrPermission
+	case command[1] == "show" && strings.Contains(text, "Environment"):
+		return s.brokerEnvironment, nil
+	case command[1] == "quorum" && s.hasLeader:
+		return "", nil
+	case command[1] == "quorum":
+		return "", errors.New("there is no leader")
 	case command[1] == "show" && last == "broker":
 		return "Id=broker.service\nLoadState=loaded\nUser=" + s.brokerUser + "\nMainPID=7\n" + s.brokerProperties + map[bool]string{false: "ActiveState=active\n"}[s.isBrokerStopped] +
 			map[bool]string{true: "Wants=kcoord.service kcoord-guard.service"}[s.isTied], nil
@@ -128,6 +137,8 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	switch {
 	case s.failing != "" && strings.Contains(text, s.failing):
 		return "", errors.New("it has failed")
+	case command[1] == "check":
+		return s.findings, nil
 	case command[1] == "storage":
 		return "", datafolder.Format(s.root+"/var/lib/kcoord", datafolder.Membership{ClusterID: "kcoord", NodeID: 1, DirectoryID: datafolder.RandomUUID()})
 	case command[1] == "enable" && last == kcoordUnit:
@@ -137,6 +148,10 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 		}
 	case command[1] == "daemon-reload":
 		s.isTied = firstFile(s.root+"/etc/systemd/system/broker.service.d/kcoord.conf") != ""
+	case command[1] == "restart" && last == kcoordUnit:
+		if !s.isTied {
+			s.Error("the broker restarts with kcoord")
+		}
 	case command[1] == "restart":
 		s.isGuarded = true
 		if !s.isTied || !s.isRunning {
@@ -146,17 +161,21 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	return "", nil
 }
 
+func (s *site) machine() Machine {
+	return Machine{root: s.root, folder: s.root + "/home/operator", names: []string{"kafka1"}, operator: "operator", program: "kcoord", run: s.run, inquire: s.inquire}
+}
+
 // init returns the printed plan, and the advice that follows its steps.
 func (s *site) init() (plan, next string, _ error) {
 	s.calls = nil
-	m := Machine{root: s.root, folder: s.root + "/home/operator", names: []string{"kafka1"}, operator: "operator", program: "kcoord", run: s.run, inquire: s.inquire}
-	p, err := Prepare(s.Context(), m, s.options)
+	p, err := Prepare(s.Context(), s.machine(), s.options)
 	if err != nil {
 		return "", "", err
 	}
 	var before, after strings.Builder
-	if err = p.Print(&before); err == nil && !p.IsEmpty() {
-		err = p.Apply(s.Context(), io.Discard)
+	p.Print(&before)
+	if !p.IsEmpty() {
+		err = p.Apply(s.Context(), &before)
 	}
 	p.PrintNextSteps(&after)
 	if all := fmt.Sprint(&before, &after, s.calls, err); strings.Contains(all, "SECRET") {
@@ -214,20 +233,24 @@ func TestPackagedSettings(t *testing.T) {
 func TestFirstRun(t *testing.T) {
 	s := newSite(t)
 	properties := read(t, s.options.Properties)
+	s.findings = `{"findings":[{"level":"OK","text":"Fine."},{"level":"WARN","text":"Odd.","command":"mend it"}]}`
 	plan, next := s.mustInit()
+	if n := strings.Count(plan+next, "\n"); n > 20 || strings.Contains(plan, "Fine.") {
+		t.Errorf("init has printed %d lines:\n%s%s", n, plan, next)
+	}
 	for _, want := range []string{
-		"INTERNAL stays with the broker", "This waits until kcoord init has finished on kafka2.example.com, kafka3.example.com.",
-		"  listeners=CLIENT://127.0.0.1:19093,", "  listeners=CLIENT://:9093,", "sudo cat /etc/kcoord/move.properties | sudo tee -a /etc/kafka/server.properties\n",
+		"INTERNAL (kafka1.example.com:9091, PLAINTEXT)", "This waits until kcoord init has finished on kafka2.example.com, kafka3.example.com.",
+		"WARN: Odd.\n  mend it\n", "  sudo systemctl restart broker.service\n  kcoord wait\n",
 	} {
 		if !strings.Contains(plan+next, want) {
 			t.Errorf("the output lacks %q:\n%s%s", want, plan, next)
 		}
 	}
 	want := []string{
-		"gpasswd --add kcoord", "gpasswd --add operator", "kcoord check --config /etc/kcoord/kcoord.yaml",
+		"gpasswd --add kcoord", "gpasswd --add operator", "kcoord check --config /etc/kcoord/kcoord.yaml -o json",
 		"kcoord storage format --config /etc/kcoord/kcoord.yaml --cluster-id=kcoord --auto",
 		"systemctl daemon-reload", "systemctl enable --now kcoord.service", "systemctl is-active kcoord.service", "systemctl daemon-reload",
-		"systemctl restart kcoord-guard.service",
+		"systemctl restart kcoord-guard.service", "systemctl daemon-reload",
 	}
 	if !slices.Equal(s.calls, want) || !s.isTied || read(t, s.options.Properties) != properties {
 		t.Errorf("init has run %q", s.calls)
@@ -249,11 +272,6 @@ func TestFirstRun(t *testing.T) {
 	}
 }
 
-// afterMove returns the advice of a first run without its part about the move.
-func afterMove(first string) string {
-	return first[:strings.Index(first, "\nWhen kcoord runs")] + first[strings.Index(first, "\nTo undo the move"):]
-}
-
 func TestLaterRunsChangeNothing(t *testing.T) {
 	s := newSite(t)
 	s.options.QuorumPort = 7000
@@ -261,12 +279,9 @@ func TestLaterRunsChangeNothing(t *testing.T) {
 	properties := s.options.Properties
 	s.options = Options{} // init remembers its flags
 	os.RemoveAll(s.root + "/home/operator")
-	for _, lines := range []string{tokensFile, moveFile, backFile} { // the first is empty
+	for i, lines := range []string{tokensFile, moveFile} { // the first is empty
+		want := []string{first, ""}[i]
 		s.appendTo(properties, read(t, s.root+"/etc/kcoord/"+lines))
-		want := first
-		if lines == moveFile {
-			want = afterMove(first)
-		}
 		if plan, next, err := s.changesNothing(); err != nil || next != want || !strings.Contains(plan, "Nothing needs to change.") {
 			t.Errorf("after %s: %v\n%s%s", lines, err, plan, next)
 		}
@@ -381,15 +396,15 @@ func TestRunContinuesAfterAFailure(t *testing.T) {
 
 func TestEditsStayAndCertificatesAreRenewed(t *testing.T) {
 	s := newSite(t)
-	_, first := s.mustInit()
+	s.mustInit()
 	path, dropIn := s.root+"/etc/kcoord/kcoord.yaml", s.root+"/etc/systemd/system/broker.service.d/kcoord.conf"
-	edited, _, _ := strings.Cut(read(t, path), "broker.groups")
+	edited := read(t, path) + "log.level: debug\n"
 	write(t, path, edited)
 	s.appendTo(dropIn, "# mine\n")
 	s.appendTo(s.root+"/etc/kcoord/tokens", "# mine\n")
 	s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/move.properties"))
 	plan, next, err := s.changesNothing()
-	if err != nil || next != afterMove(first) || strings.Count(plan, "Keeping ") != 2 {
+	if err != nil || next != "" || strings.Count(plan, "Keeping ") != 2 {
 		t.Errorf("%v\n%s%s", err, plan, next)
 	}
 
@@ -411,7 +426,7 @@ func TestChangesAfterTheMoveAreRefused(t *testing.T) {
 	s := newSite(t)
 	s.mustInit()
 	s.appendTo(s.options.Properties, strings.Replace(read(t, s.root+"/etc/kcoord/move.properties"), "INTERNAL:PLAINTEXT", "INTERNAL:SSL", 1))
-	if _, _, err := s.changesNothing(); !strings.Contains(fmt.Sprint(err), "have changed since the broker's move") {
+	if _, _, err := s.changesNothing(); !strings.Contains(fmt.Sprint(err), "listener.security.protocol.map in ") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -503,6 +518,25 @@ func TestVariablesComeFromTheBroker(t *testing.T) {
 	}
 }
 
+func TestVariablesOfAStoppedBroker(t *testing.T) {
+	for _, c := range []struct{ shown, file, want string }{
+		{`A=1 PASSWORD=SECRET`, ``, `SECRET`},
+		{`"PASSWORD=a \"SECRET\" \$\\" B=2`, ``, `a "SECRET" $\`},
+		{`PASSWORD=old`, "# PASSWORD=no\n PASSWORD = a\\ SECRET \r\nB=2", `a SECRET`},
+		{``, "PASSWORD='SECRET\\ #'\n", `SECRET\ #`},
+		{``, "PASSWORD=\"SEC\\\nRET \\\" \\x\"\n", `SECRET " \x`},
+	} {
+		s := newSite(t)
+		s.useVariable()
+		s.isBrokerStopped = true
+		s.brokerEnvironment = "Environment=" + c.shown + "\nEnvironmentFiles=" + write(t, s.root+"/etc/default/broker", c.file) + " (ignore_errors=no)\nEnvironmentFiles=/absent (ignore_errors=yes)"
+		s.mustInit()
+		if got := s.load().Listeners[0].SSL.KeystorePassword; got != c.want {
+			t.Errorf("the password is %q, want %q", got, c.want)
+		}
+	}
+}
+
 func (s *site) useMutualTLS(storeType, store string) {
 	s.options.AccountCertificate = s.ca.Issue(s, "kcoord").Keystore
 	s.appendTo(s.options.Properties, "listener.security.protocol.map=CLIENT:SSL,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT\nssl.client.auth=required\n"+
@@ -519,9 +553,10 @@ func TestOnlyTheLoopbackListenerTrustsTheIssuer(t *testing.T) {
 			s.appendTo(s.options.Properties, "ssl.truststore.password="+password+"\n")
 		}
 		s.useMutualTLS(storeType, store)
-		_, first := s.mustInit()
-		s.appendTo(s.options.Properties, read(t, s.root+"/etc/kcoord/move.properties"))
-		if _, next, err := s.changesNothing(); err != nil || next != afterMove(first) || !strings.Contains(first, "client.ssl.truststore.location=/etc/kafka/kcoord-client.truststore\n") {
+		s.mustInit()
+		lines := read(t, s.root+"/etc/kcoord/move.properties")
+		s.appendTo(s.options.Properties, lines)
+		if _, next, err := s.changesNothing(); err != nil || next != "" || !strings.Contains(lines, "client.ssl.truststore.location="+s.root+"/etc/kafka/kcoord-client.truststore\n") {
 			t.Errorf("%s: %v\n%s", storeType, err, next)
 		}
 

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // Print shows the settings that kcoord init has derived, and the steps that it will take.
-func (p *Plan) Print(w io.Writer) error {
+func (p *Plan) Print(w io.Writer) {
 	role := "a voter"
 	if !p.node.isVoter() {
 		role = "an observer"
@@ -20,42 +21,46 @@ func (p *Plan) Print(w io.Writer) error {
 	if p.node.joined != nil && !p.isFormatted {
 		say(w, "It joins the quorum that runs on the other machines.")
 	}
-	fmt.Fprintln(w)
-	listeners := table.New("LISTENER", "CLIENTS-CONNECT-TO", "PROTOCOL", "BROKER-MOVES-TO", "PROTOCOL")
-	for _, l := range p.broker.clients {
-		listeners.Row(l.name, l.advertised.String(), string(l.protocol), l.loopback.String(), string(l.hop()))
-	}
-	if err := listeners.Print(w, table.Style{}); err != nil {
-		return err
-	}
-	fmt.Fprintln(w)
-	for _, e := range p.broker.listeners {
-		if !slices.ContainsFunc(p.broker.clients, func(l listener) bool { return l.name == e.name }) {
-			say(w, "%s stays with the broker, so keep clients away from port %d.", e.name, e.Port)
-		}
-	}
+	say(w, "kcoord takes the ports of %s.", join(p.broker.taken, ", ", func(l listener) string {
+		return fmt.Sprintf("%s (%s, %s)", l.name, l.advertised, l.protocol)
+	}))
 	if !slices.Contains(p.kept, p.paths.own(settingsFile)) {
 		p.printSettings(w)
 	}
 	for _, path := range p.kept {
-		if path == p.paths.own(settingsFile) { // do not suggest removal: with init's settings, the brokers would coordinate new groups again
+		switch {
+		case slices.Contains(p.changed, path):
+			say(w, "%s keeps your edits, and gets the listeners that it lacks.", path)
+		case path == p.paths.own(settingsFile): // do not suggest removal, which would lose the operator's settings
 			say(w, "Keeping %s, because someone has edited it.", path)
-		} else {
+		default:
 			say(w, "Keeping %s, because someone has edited it. To get init's version, remove it.", path)
 		}
 	}
 	if p.IsEmpty() {
 		say(w, "Nothing needs to change.")
-		return nil
+		return
 	}
-	fmt.Fprintln(w, "\nThe plan, which does not restart the broker:")
+	fmt.Fprintln(w, "The plan, which does not restart the broker:")
+	others := slices.Clone(p.changed)
+	for _, folder := range []string{p.paths.etc, p.paths.units, filepath.Dir(p.broker.file.Name)} {
+		var names []string
+		others = slices.DeleteFunc(others, func(path string) bool {
+			name, isBelow := strings.CutPrefix(path, strings.TrimSuffix(folder, "/")+"/")
+			if isBelow {
+				names = append(names, name)
+			}
+			return isBelow
+		})
+		if names != nil {
+			say(w, "  Write to %s: %s.", folder, strings.Join(names, ", "))
+		}
+	}
 	for _, s := range p.steps {
 		if s.text != "" {
 			say(w, "  %s", s.text)
 		}
 	}
-	_, err := fmt.Fprintln(w)
-	return err
 }
 
 func (p *Plan) printSettings(w io.Writer) {
@@ -73,44 +78,25 @@ func (p *Plan) printSettings(w io.Writer) {
 	}
 }
 
-// PrintNextSteps shows the lines for server.properties that move the broker to loopback, and those that move it back.
+// PrintNextSteps shows how to move the broker behind kcoord.
 func (p *Plan) PrintNextSteps(w io.Writer) {
+	if p.service.isActive() && !p.movesAnew && slices.Contains(p.changed, p.paths.own(settingsFile)) {
+		say(w, "kcoord still has its old settings: run `kcoord config reload`, which says whether it needs a restart.")
+	}
 	wait := "kcoord wait"
-	if p.node.admin != adminPort {
+	if p.node.admin != adminPort { // a shell that was opened before kcoord init cannot read the installed settings
 		wait += fmt.Sprintf(" --admin 127.0.0.1:%d", p.node.admin)
 	}
-	state, when := "kcoord runs. If it stays unavailable, its guard stops the broker.", "When kcoord runs on all machines, move one broker at a time."
-	caution := "Before the first move, `" + wait + "` must succeed. Without a quorum, transactions stall."
-	if p.node.joined != nil {
-		when, caution = "If the other brokers have moved, move this one now.", "Without these lines, the broker's clients bypass kcoord."
-	}
-	if p.awaitsMove() {
-		state = "kcoord is set up, and will start with the broker."
-	}
-	fmt.Fprintln(w, "\n"+state)
-	if p.service.isActive() && slices.Contains(p.changed, p.paths.own(settingsFile)) {
-		say(w, "It still has its old settings: run `kcoord config reload`, which says whether it needs a restart.")
-	}
-	ways := []struct{ title, lines, file, first string }{
-		{when + " Its new lines are:", moveText(p.record.Lines), moveFile, caution},
-		{"To undo the move, use these lines:", backText(p.record.Lines), backFile,
-			"First give all groups and transactional ids back to the brokers, and turn their verification on:\n" + manual + "start/production.md#6-remove-kcoord"},
-	}
-	if p.hasMoved {
-		ways = ways[1:]
-	}
-	for _, way := range ways {
-		fmt.Fprintf(w, "\n%s\n\n", way.title)
-		for line := range strings.Lines(way.lines) {
-			fmt.Fprint(w, "  ", line)
-		}
-		fmt.Fprintf(w, "\n%s\nThe last line of a key counts, so you can then append the lines:\n\n", way.first)
-		fmt.Fprintln(w, " ", shell.Command("sudo cat %s | sudo tee -a %s", p.paths.own(way.file), p.broker.file.Name))
-		fmt.Fprintln(w, " ", shell.Command("sudo systemctl restart %s", p.brokers["Id"]))
-		fmt.Fprintln(w, " ", wait)
-	}
-	if p.node.admin != adminPort {
-		fmt.Fprintf(w, "\nAfter your next login, kcoord's commands find port %d in %s, and need no --admin.\n", p.node.admin, p.paths.own(settingsFile))
+	switch {
+	case !p.brokers.isActive():
+		say(w, "kcoord runs. When it runs on all machines, start the broker, and check the settings:")
+		say(w, "  %s", shell.Command("sudo systemctl start %s", p.brokers["Id"]))
+		say(w, "  %s", wait)
+		say(w, "  %s", shell.Command("sudo -u kcoord kcoord check --config %s", p.paths.own(settingsFile)))
+	case p.movesAnew || !p.record.MustMove:
+		say(w, "kcoord runs. When it runs on all machines, restart one broker at a time:")
+		say(w, "  %s", shell.Command("sudo systemctl restart %s", p.brokers["Id"]))
+		say(w, "  %s", wait)
 	}
 }
 

@@ -26,8 +26,9 @@ type node struct {
 	account, password     string
 	hasAccountCertificate bool
 
-	hasNodeName bool    // the node's certificate has the alternative name nodeName
-	joined      *joined // nil for the first machines of a quorum
+	hasNodeName bool              // the node's certificate has the alternative name nodeName
+	joined      *joined           // nil for the first machines of a quorum
+	shared      map[string]string // the settings that must be equal on all nodes
 }
 
 // newNode finds this machine among the hosts, and chooses its ports. It looks for the given names, and for the host names in the
@@ -126,7 +127,7 @@ type setting struct {
 // settings returns the text of kcoord.yaml.
 func settings(b *broker, n node, at paths) string {
 	all := slices.Concat([]setting{
-		{"", "kcoord init wrote this file. Once you edit it, kcoord init leaves it alone."},
+		{"", "kcoord init wrote this file. Once you edit it, kcoord init only adds missing listeners."},
 		{"data", at.data},
 		{"properties", b.file.Name},
 		{"admin", config.Address{Host: "127.0.0.1", Port: n.admin}.String()},
@@ -139,7 +140,7 @@ func settings(b *broker, n node, at paths) string {
 	for _, key := range slices.Sorted(maps.Keys(b.copied)) {
 		all = append(all, setting{key, b.copied[key]})
 	}
-	all = append(all, ownerSettings(n.joined)...)
+	all = append(all, sharedSettings(n.shared)...)
 	return strings.TrimPrefix(join(all, "", func(s setting) string {
 		if s.key == "" {
 			return "\n# " + s.value.(string) + "\n"
@@ -149,26 +150,21 @@ func settings(b *broker, n node, at paths) string {
 	}), "\n")
 }
 
-// ownerSettings returns the settings that leave all groups and transactional ids to the brokers. A machine that joins a running
-// quorum gets that quorum's settings instead.
-func ownerSettings(j *joined) (all []setting) {
-	if j == nil {
-		return []setting{{"", "The brokers stay the coordinators until you remove these lines."}, {"broker.groups", ".*"}, {"broker.transactional.ids", ".*"}}
-	}
-	for _, key := range slices.Sorted(maps.Keys(j.Inherited)) {
-		if j.Inherited[key] != "" {
-			all = append(all, setting{key, j.Inherited[key]})
+func sharedSettings(shared map[string]string) (all []setting) {
+	for _, key := range slices.Sorted(maps.Keys(shared)) {
+		if shared[key] != "" {
+			all = append(all, setting{key, shared[key]})
 		}
 	}
 	if all == nil {
 		return nil
 	}
-	return append([]setting{{"", "Copied from the other nodes. Keep these lines equal on all of them."}}, all...)
+	return append([]setting{{"", "Keep these lines equal on all nodes."}}, all...)
 }
 
 // prefix returns the beginning of a listener's keys in kcoord.yaml.
 func (b *broker) prefix(l listener) string {
-	if len(b.clients) == 1 {
+	if len(b.taken) == 1 {
 		return ""
 	}
 	return config.Listener{Name: l.name}.Prefix()
@@ -176,13 +172,13 @@ func (b *broker) prefix(l listener) string {
 
 func clientSettings(b *broker) []setting {
 	all := []setting{
-		{"", "For clients. kcoord takes these ports when the broker has moved to loopback."},
+		{"", "kcoord takes these ports when the broker has moved to loopback."},
 		{"sidecar.takes.port", true},
-		{listenersKey, join(b.clients, ",", func(l listener) string { return l.name + "://" + l.bound.String() })},
-		{advertisedKey, join(b.clients, ",", func(l listener) string { return l.name + "://" + l.advertised.String() })},
-		{protocolsKey, join(b.clients, ",", func(l listener) string { return l.name + ":" + string(l.protocol) })},
+		{listenersKey, join(b.taken, ",", func(l listener) string { return l.name + "://" + l.bound.String() })},
+		{advertisedKey, join(b.taken, ",", func(l listener) string { return l.name + "://" + l.advertised.String() })},
+		{protocolsKey, join(b.taken, ",", func(l listener) string { return l.name + ":" + string(l.protocol) })},
 	}
-	for _, l := range b.clients {
+	for _, l := range b.taken {
 		for _, v := range l.tls {
 			text := config.Reference(l.ownKey(v.name))
 			// kcoord signs certificates on behalf of clients with its own authority, the issuer. The move to loopback adds the
@@ -211,7 +207,7 @@ func upstreamSettings(b *broker, n node, at paths) []setting {
 		{"upstream", account.loopback.String()},
 		{"upstream.security.protocol", account.hop()},
 	}
-	for _, l := range b.clients {
+	for _, l := range b.taken {
 		if l.name != account.name {
 			all = append(all, setting{b.prefix(l) + "upstream", l.loopback.String()}, setting{b.prefix(l) + "upstream.security.protocol", l.hop()})
 		}
