@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/mattn/go-isatty"
+
 	"github.com/kcoord/kcoord/cmd/internal/cli"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
@@ -74,7 +76,9 @@ func (f *storageFormatCommand) Run(ctx context.Context) error {
 	} else {
 		fmt.Printf("Formatted %s.\n", c.Data)
 	}
-	fmt.Fprintln(os.Stderr, "These are the ids of kcoord's quorum (--cluster-id) and of this node (quorum.node.id), not Kafka's:")
+	if isatty.IsTerminal(os.Stdout.Fd()) { // kcoord init hides the ids
+		fmt.Fprintln(os.Stderr, "These are the ids of kcoord's quorum (--cluster-id) and of this node (quorum.node.id), not Kafka's:")
+	}
 	return printMembership(m)
 }
 

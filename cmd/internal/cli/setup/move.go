@@ -2,10 +2,8 @@ package setup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,10 +19,12 @@ import (
 // copy of the unit's ExecStart=, and works with scripts that drop their arguments.
 
 // moveDropIn runs its command in systemd's mount namespace, because the mount would hide the original file from that command too.
+// The copy exists only while the broker runs, so the unit's own ExecStartPre= can still write the original.
 const moveDropIn = `# kcoord init wrote this file. The broker starts with a copy of its settings that ends with the lines of %s.
 [Service]
 ExecStartPre=+nsenter --target 1 --mount "%s" init --before-broker
-BindReadOnlyPaths=-%s:"%s"
+BindReadOnlyPaths=-%[3]s:"%[4]s"
+ExecStopPost=+rm -f %[3]s
 `
 
 // inQuotes escapes a text for a unit.
@@ -82,9 +82,6 @@ func BeforeBroker(ctx context.Context, m Machine, out io.Writer) error {
 		defer cancel()
 		if _, err := m.run(limited, nil, nil, m.program, "quorum", "describe", "--config", at.own(settingsFile)); err != nil {
 			say(out, "The broker keeps its ports, because kcoord's quorum has no leader yet: %v", err)
-			if err := os.Remove(at.movedCopy); !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
 			return nil
 		}
 	}
