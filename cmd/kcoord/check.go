@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -50,13 +52,14 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	status, problems := askStatus(ctx, planned)
 	var found []check.Finding
 	if c.Watch {
 		found = check.Watch(ctx, planned, cluster)
 	} else {
-		found = check.All(ctx, planned, cluster, askAdmin(cli.AdminOf(planned)))
+		found = check.All(ctx, planned, cluster, status, askAdmin(cli.AdminOf(planned)))
 	}
-	found = append(found, runningProblems(ctx, planned)...)
+	found = append(found, problems...)
 	report := checkReport{Findings: found}
 	var text strings.Builder
 	for i := range found {
@@ -133,5 +136,19 @@ func (c *checkCommand) load() (config.Config, error) {
 	if c.CommandConfig != "" {
 		return config.Config{}, usererror.Errorf("--command-config needs --watch: kcoord serve takes its account from the upstream.* settings")
 	}
-	return c.Load(nil, upstream...)
+	planned, err := c.Load(nil, upstream...)
+	if err == nil && planned.Upstream == "" && reflect.ValueOf(c.ServerFlags).IsZero() && isInstalled() {
+		c.Config = installedSettings
+		return c.Load(nil)
+	}
+	return planned, err
+}
+
+// installedSettings is the file that kcoord's service reads.
+const installedSettings = "/etc/kcoord/kcoord.yaml"
+
+// isInstalled reports whether installedSettings may exist. If this user may not see it, reading it gives the better error.
+func isInstalled() bool {
+	_, err := os.Stat(installedSettings)
+	return !errors.Is(err, os.ErrNotExist)
 }

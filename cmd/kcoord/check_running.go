@@ -15,11 +15,10 @@ import (
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
 
-// runningProblems asks the running kcoord for two kinds of problems: those whose advice is to run kcoord check, and nodes that do
-// not respond. It returns them as warnings, because the exit code is only about the planned settings. It ignores a kcoord that
-// has another upstream. If kcoord refuses the caller, it returns a warning about the refusal instead.
-func runningProblems(ctx context.Context, planned config.Config) (found []check.Finding) {
-	var status *adminpb.DescribeStatusResponse
+// askStatus asks the running kcoord for its status, and for two kinds of problems: those whose advice is to run kcoord check, and
+// nodes that do not respond. It returns them as warnings, because the exit code is only about the planned settings. It ignores a
+// kcoord that has another upstream. If kcoord refuses the caller, it returns a warning about the refusal instead.
+func askStatus(ctx context.Context, planned config.Config) (status *adminpb.DescribeStatusResponse, found []check.Finding) {
 	var refusal *grpcstatus.Status
 	_ = cli.AdminOf(planned).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
 		status, err = api.DescribeStatus(ctx, &adminpb.DescribeStatusRequest{})
@@ -27,17 +26,17 @@ func runningProblems(ctx context.Context, planned config.Config) (found []check.
 		return err
 	})
 	if refusal.Code() == codes.Unauthenticated {
-		return []check.Finding{{Level: check.Warn, Text: "The kcoord on " + planned.Admin + " does not report its problems, because " + refusal.Message() + "."}}
+		return nil, []check.Finding{{Level: check.Warn, Text: "The kcoord on " + planned.Admin + " does not report its problems, because " + refusal.Message() + "."}}
 	}
 	if status.GetNode().GetUpstream() != planned.Upstream {
-		return nil
+		return nil, nil
 	}
 	for _, p := range status.GetAttention() {
 		if health.IsCheck(p.GetCommand()) || health.IsSilentNode(p) {
 			found = append(found, check.Finding{Level: check.Warn, Text: "The running kcoord reports this. " + p.GetText()})
 		}
 	}
-	return found
+	return status, found
 }
 
 // checkCommandFor returns the command line of kcoord check with the flags of a server. The command works from any folder, and its

@@ -19,13 +19,13 @@ import (
 )
 
 // placeTopicsCommand has the flags of the command that places the coordinators' topics. The command reads the same settings as
-// the sidecar of a coordinator broker.
+// a sidecar.
 type placeTopicsCommand struct {
-	Config     string   `placeholder:"FILE" help:"File with the settings of this machine's sidecar, in YAML."`
+	Config     string   `placeholder:"FILE" help:"File with the settings of this machine's sidecar, in YAML (default: /etc/kcoord/kcoord.yaml)."`
 	Properties string   `placeholder:"FILE" help:"File with its settings in Kafka's format."`
 	Set        []string `sep:"none" placeholder:"KEY=VALUE" help:"Set any of its settings. May be repeated."`
 
-	Back            bool   `help:"Move the topics back to the data brokers. First give back all groups and transactional ids."`
+	Back            bool   `help:"Move the topics back to the brokers without a sidecar. First give back all groups and transactional ids."`
 	CommandConfig   string `placeholder:"FILE" help:"Properties file of a Kafka client, with an operator's SASL and TLS settings (default: kcoord's account)."`
 	BootstrapServer string `placeholder:"HOST:PORT" help:"Addresses of the brokers (default: the listener of kcoord's account, then the file's bootstrap.servers)."`
 	cli.ChangeFlags
@@ -37,11 +37,15 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 	defer stop()
 	flags := cli.ServerFlags{Config: p.Config, Properties: p.Properties, Set: p.Set}
 	sidecar, err := flags.Load(nil)
+	if err == nil && sidecar.Upstream == "" && p.Config == "" && isInstalled() {
+		flags.Config = installedSettings
+		sidecar, err = flags.Load(nil)
+	}
 	if err != nil {
 		return err
 	}
 	if sidecar.Upstream == "" {
-		return usererror.Errorf("name the settings of a coordinator broker's sidecar with --config FILE")
+		return usererror.Errorf("name the settings of this machine's sidecar with --config FILE")
 	}
 	site, err := check.OpenSite(ctx, sidecar)
 	if err != nil {
@@ -59,11 +63,11 @@ func (p *placeTopicsCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return withNeededRights(err)
 	}
-	kind := "coordinator"
+	kind := "with"
 	if p.Back {
-		kind = "data"
+		kind = "without"
 	}
-	where := fmt.Sprintf("the %s brokers (%s)", kind, formatBrokers(goal.Brokers))
+	where := fmt.Sprintf("the brokers %s a sidecar (%s)", kind, formatBrokers(goal.Brokers))
 	if plan.IsEmpty() {
 		fmt.Printf("The topics are already on %s. Nothing was changed.\n", where)
 		return nil
@@ -110,22 +114,26 @@ func (p *placeTopicsCommand) logIn(ctx context.Context, site *check.Site) error 
 	return site.UseAccount(conn, operator.Account)
 }
 
-func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *cli.AdminFlags) (placement.Goal, error) {
+func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *cli.AdminFlags) (goal placement.Goal, err error) {
 	if !p.Back {
-		return site.CoordinatorBrokers(ctx)
-	}
-	goal, err := site.DataBrokers()
-	if err != nil {
-		return goal, err
+		return site.WithSidecars(ctx)
 	}
 	if admin.Admin == "" {
 		return goal, errors.New("--back must ask kcoord whether it still owns groups: set admin in the sidecar's settings, and restart it")
 	}
-	return goal, admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+	err = admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		status, err := cli.Call(ctx, api.DescribeStatus, &adminpb.DescribeStatusRequest{})
+		if err != nil {
+			return err
+		}
+		if goal, err = site.WithoutSidecars(status); err != nil {
+			return err
+		}
 		warnings, err := checkOwnsNothing(ctx, api)
 		cli.PrintWarnings(warnings)
 		return err
 	})
+	return goal, err
 }
 
 // checkNoNewNames checks again that kcoord owns no groups or transactional ids. It does so only with the flag --back. A node that
@@ -198,7 +206,7 @@ func printPlacement(plan placement.Plan, where string) error {
 		fmt.Printf("The cordon of some brokers (%s) will be lifted until Kafka has accepted the replicas.\n", formatBrokers(plan.Uncordon))
 	}
 	if len(plan.Cordon) > 0 {
-		fmt.Printf("The coordinator brokers (%s) will be cordoned, so that they get no other partitions.\n", formatBrokers(plan.Cordon))
+		fmt.Printf("Some brokers (%s) will be cordoned, so that they get no other partitions.\n", formatBrokers(plan.Cordon))
 	}
 	if slices.ContainsFunc(plan.Topics, func(t placement.Topic) bool { return t.Factor < t.OldFactor }) {
 		fmt.Println("The number of replicas shrinks, unless you first add brokers.")

@@ -23,8 +23,10 @@ func (c *checker) settings(ctx context.Context) {
 	}
 	if err != nil {
 		c.add(Warn, "The broker's settings cannot be read (%s), so kcoord cannot tell whether its limits are stricter than the broker's. "+
-			"Pass the broker's server.properties to kcoord serve with --properties. Make sure yourself that %s is %s. This check needs DescribeConfigs on the cluster.",
-			ShortError(err), verificationKey, c.layout.verification())
+			"Pass the broker's server.properties to kcoord serve with --properties. This check needs DescribeConfigs on the cluster.", ShortError(err))
+		if !c.config.GatewayListen.Empty() {
+			c.add(Warn, "Make sure yourself that %s is false, as a gateway needs.", verificationKey)
+		}
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			c.mayAllowEveryone = true
 			c.hiddenRetention(config.Brokers{IsRefused: true})
@@ -43,13 +45,11 @@ func (c *checker) settings(ctx context.Context) {
 	c.protocolVersion(values)
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
 	switch v, has := values[verificationKey]; {
-	case c.layout == coordinatorBrokers: // checker.verification checks the setting on all brokers
+	case c.config.GatewayListen.Empty(): // checker.sidecars checks the setting on all brokers
 	case !has:
 		c.add(OK, "The broker does not verify the partitions of transactions (Kafka before 3.6).")
 	case v == "false":
 		c.add(OK, "transaction.partition.verification.enable is false.")
-	case c.layout == undecided:
-		c.add(Warn, "%s is %s. Before transactions go through kcoord, it must be %s.", verificationKey, v, c.layout.verification())
 	default:
 		c.add(Warn, "transaction.partition.verification.enable is %s: the broker would ask its own coordinator about transactions that kcoord coordinates, and refuse their records. Set it to false before transactions go through kcoord.", v)
 	}

@@ -70,7 +70,7 @@ func (c *checker) clientCertificates(ctx context.Context, l config.Listener, add
 		c.add(Fail, "%v.", err)
 		return
 	}
-	if c.hasUnmovedListener { // skip the test connection: the broker trusts kcoord's issuer only once it listens at the upstream address
+	if c.hasNotMoved(l) { // skip the test connection: the broker trusts kcoord's issuer only once it listens at the upstream address
 		return
 	}
 	a.TLS = func(ctx context.Context, nc net.Conn, addr string) (net.Conn, error) {

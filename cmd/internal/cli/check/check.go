@@ -1,8 +1,8 @@
 // Package check finds what would keep kcoord from working in front of a broker, and explains it in plain words. It changes
 // nothing at the broker. On the disk it writes only a temporary file.
 //
-// Two results are inexact. The number of the broker's groups includes kcoord's groups whose offsets kcoord has copied to the
-// broker. And a stopped sidecar can be reported as missing.
+// An unfinished roll-out is no problem while only the brokers coordinate, so its findings are OK, and name the next step. The same
+// findings are failures once kcoord coordinates.
 package check
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
@@ -54,9 +55,11 @@ type checker struct {
 
 	isRunning bool // a kcoord responds on a planned listener
 	askKcoord AskKcoord
-	// hasUnmovedListener is true if kcoord is to take over the broker's ports, but the broker does not yet listen at the upstream
-	// address of some listener.
-	hasUnmovedListener bool
+	// unmoved names the listeners whose port kcoord is to take over, but whose upstream address the broker does not use yet.
+	unmoved []string
+
+	groupsOwner, txnsOwner owner
+	obstacles              []string // see addObstacle
 
 	account       upstream.Account
 	conn          *upstream.Conn // logged in with kcoord's account
@@ -69,7 +72,8 @@ type checker struct {
 	mayAllowEveryone bool
 
 	fronts []front // the sidecar's listeners; a listener is left out if the login at its upstream has failed
-	layout layout
+	// isVerificationBypassed is true unless each sidecar is known to be in front of its broker's inter-broker listener.
+	isVerificationBypassed bool
 }
 
 // add adds a finding, unless an identical one exists. Listeners with the same settings cause identical findings.
@@ -85,12 +89,14 @@ func (c *checker) addCommands(commands ...string) {
 }
 
 // All runs all checks for the planned settings. It returns the findings in the order in which failures should be fixed. The
-// argument cluster is the cluster that the data folder belongs to, or empty.
-func All(ctx context.Context, planned config.Config, cluster string, ask AskKcoord) []Finding {
+// argument cluster is the cluster that the data folder belongs to, or empty. The argument status comes from the kcoord that runs
+// with these settings, and is nil if it has not answered.
+func All(ctx context.Context, planned config.Config, cluster string, status *adminpb.DescribeStatusResponse, ask AskKcoord) []Finding {
 	c := &checker{config: planned, cluster: cluster, started: time.Now(), askKcoord: ask}
 	for _, l := range planned.Listeners {
 		c.port(ctx, l)
 	}
+	c.groupsOwner, c.txnsOwner = owners(planned, status, c.isRunning)
 	for _, warning := range planned.Warnings {
 		c.add(Warn, "Check kcoord's settings: %s.", warning)
 	}
@@ -111,7 +117,9 @@ func All(ctx context.Context, planned config.Config, cluster string, ask AskKcoo
 	for _, l := range planned.Listeners {
 		c.listener(ctx, l)
 	}
-	c.sidecars(ctx)
+	if planned.GatewayListen.Empty() {
+		c.sidecars(ctx)
+	}
 	c.run(ctx, c.otherVersions, c.nodeID, c.clusterFeatures, c.settings, c.limits, c.rights, c.polls, c.offsetsCleanup, c.groups,
 		c.authorizer, c.hostACLs, c.metrics, c.accessVersions, c.clock)
 	return c.found

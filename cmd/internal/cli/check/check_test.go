@@ -16,9 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
@@ -36,7 +34,7 @@ func startBroker(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
 // run runs all checks with settings of the form KEY=VALUE.
 func run(t *testing.T, settings ...string) []Finding {
 	t.Helper()
-	return All(t.Context(), load(t, settings...), "", answering(&adminpb.ClusterFeatures{}))
+	return All(t.Context(), load(t, settings...), "", nil, answering(&adminpb.ClusterFeatures{}))
 }
 
 func load(t *testing.T, settings ...string) config.Config {
@@ -199,29 +197,6 @@ func TestBrokerWithoutRights(t *testing.T) {
 	expect(t, all, Fail, "lets every client without a login get producer ids")
 	expect(t, all, Warn, "The data folder was not checked")
 	expect(t, all, OK, "The broker has no groups")
-}
-
-// TestOtherSidecars checks a cluster whose brokers are behind kcoords with the given instances.
-func TestOtherSidecars(t *testing.T) {
-	for instances, want := range map[[2]string]Level{
-		{"quorum-a", "quorum-a"}: OK, {"quorum-a", ""}: Warn, {"quorum-a", "quorum-b"}: Fail, {"alone", ""}: Fail,
-	} {
-		c := &checker{}
-		var brokers []kmsg.MetadataResponseBroker
-		for _, instance := range instances {
-			fake := startBroker(t)
-			fake.ControlKey(int16(kmsg.ApiVersions), func(req kmsg.Request) (kmsg.Response, error, bool) {
-				resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
-				upstream.SetInstance(resp, instance)
-				return resp, nil, true
-			})
-			brokers = append(brokers, clustertest.NodeAt(0, fake.ListenAddrs()[0]))
-		}
-		c.otherSidecars(t.Context(), config.Listener{}, brokers)
-		if c.found[0].Level != want {
-			t.Errorf("%q: %v", instances, c.found)
-		}
-	}
 }
 
 func TestCertificateExpiry(t *testing.T) {

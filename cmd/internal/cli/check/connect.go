@@ -36,7 +36,7 @@ func (c *checker) connect(ctx context.Context) bool {
 		return false
 	}
 	cluster, at := clusterOf(c.conn), c.conn.Addr
-	if c.hasUnmovedListener {
+	if c.unmoved != nil {
 		at = c.toolsAddress()
 	}
 	c.add(OK, "The broker on %s responds. It belongs to cluster %s (brokers: %d).", at, cluster, len(c.conn.Metadata.Brokers))

@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/cli/placement"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
@@ -48,14 +50,20 @@ type fakeCluster struct {
 	kcoord          []string // more settings
 	lacksOwnBetween bool     // kcoord's settings have no listener BROKERS
 
+	status *adminpb.DescribeStatusResponse // the answer of the admin API
+
+	// With takesPorts, the sidecar listens where broker 3 is advertised. A listener has moved unless the broker itself answers there.
+	takesPorts bool
+
 	advertised map[string]map[int32]string // by listener
 }
 
-// finishedCluster has the data brokers 1 and 2, and the coordinator brokers 3 and 4.
+// finishedCluster has the data brokers 1 and 2, and sidecars on the new brokers 3 and 4.
 func finishedCluster() *fakeCluster {
 	f := &fakeCluster{
 		brokers: map[int32]*fakeBroker{1: {}, 2: {}, 3: {client: inQuorum, between: inQuorum}, 4: {client: inQuorum, between: inQuorum}},
 		topics:  map[string][][]int32{"orders": {{1, 2}}},
+		status:  owning(1, 1),
 		minISR:  "1", version: metadataversion.V4_3_IV0,
 	}
 	f.place([]int32{3, 4}, []int32{4, 3})
@@ -67,6 +75,16 @@ func finishedCluster() *fakeCluster {
 	}
 	f.set(cordonKey, "*", 3, 4)
 	return f
+}
+
+// owning returns the status of a kcoord that owns so many names.
+func owning(groups, txns int32) *adminpb.DescribeStatusResponse {
+	return &adminpb.DescribeStatusResponse{Groups: &groups, TransactionalIds: &txns}
+}
+
+// leaveToBrokers makes the brokers the only coordinators.
+func (f *fakeCluster) leaveToBrokers() {
+	f.status, f.kcoord = owning(0, 0), append(f.kcoord, "broker.groups=.*", "broker.transactional.ids=.*")
 }
 
 // place gives both internal topics the same replicas.
@@ -83,7 +101,7 @@ func (f *fakeCluster) set(key, value string, ids ...int32) {
 // check starts the cluster and runs all checks.
 func (f *fakeCluster) check(t *testing.T) []Finding {
 	t.Helper()
-	return run(t, f.start(t)...)
+	return All(t.Context(), load(t, f.start(t)...), "", f.status, answering(&adminpb.ClusterFeatures{}))
 }
 
 // start returns the settings of the sidecar.
@@ -101,17 +119,25 @@ func (f *fakeCluster) start(t *testing.T) []string {
 	for id, b := range f.brokers {
 		f.advertised["PLAINTEXT"][id], f.advertised["BROKERS"][id] = listen("PLAINTEXT", b.client), listen("BROKERS", b.between)
 	}
-	client, between := f.advertised["PLAINTEXT"][3], f.advertised["BROKERS"][3]
-	if f.brokers[3].client == itself {
-		client = freeport.Address()
+	addresses := func(listener, instance string) (front, upstream string) {
+		switch front = f.advertised[listener][3]; {
+		case instance != itself:
+		case f.takesPorts:
+			return front, freeport.Address()
+		default:
+			front = freeport.Address()
+		}
+		return front, listen(listener, itself)
 	}
-	if f.brokers[3].between == itself {
-		between = freeport.Address()
-	}
-	settings := []string{"upstream=" + listen("PLAINTEXT", itself), "listeners=PLAINTEXT://" + client}
+	front, upstream := addresses("PLAINTEXT", f.brokers[3].client)
+	settings := []string{"upstream=" + upstream, "listeners=PLAINTEXT://" + front}
 	if !f.lacksOwnBetween {
-		settings[1] += ",BROKERS://" + between
-		settings = append(settings, "listener.security.protocol.map=BROKERS:PLAINTEXT", "listener.name.brokers.upstream="+listen("BROKERS", itself))
+		front, upstream := addresses("BROKERS", f.brokers[3].between)
+		settings[1] += ",BROKERS://" + front
+		settings = append(settings, "listener.security.protocol.map=BROKERS:PLAINTEXT", "listener.name.brokers.upstream="+upstream)
+	}
+	if f.takesPorts {
+		settings = append(settings, "sidecar.takes.port=true", fmt.Sprint("sidecar.broker.user=", os.Geteuid()))
 	}
 	for server, as := range servers {
 		f.serve(t, server, as[0], as[1])

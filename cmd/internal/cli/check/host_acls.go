@@ -48,7 +48,7 @@ func (c *checker) hostACLs(context.Context) {
 			verb = "deny"
 		}
 		f := finding{fmt.Sprintf("ACLs %s %q from host %s", verb, a.Principal, a.Host), c.effectOf(set, a, own), Warn}
-		if c.hasUnmovedListener && (a.IsDenial && a.AppliesAt(own) || !a.IsDenial && set.IsLostAt(a, own)) {
+		if c.unmoved != nil && (a.IsDenial && a.AppliesAt(own) || !a.IsDenial && set.IsLostAt(a, own)) {
 			f.level = Fail // stop kcoord init: this ACL would lock clients out once kcoord takes over the broker's port
 		}
 		if rights[f] == nil {

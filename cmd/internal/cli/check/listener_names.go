@@ -16,25 +16,25 @@ func (b *broker) listenerNames() []string {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(controllers, name) })
 }
 
-// sameListeners compares the listener names of the coordinator brokers with those of the data brokers. The coordinator brokers
-// need every listener name of the data brokers, because a broker refers a client to the coordinator's listener that has the same
-// name as the one that the client used.
+// sameListeners compares the listener names of the brokers with a sidecar with those of the data brokers. The former need
+// every name of the latter, because a broker refers a client to the coordinator's listener that has the same name as the one that
+// the client used.
 func (c *checker) sameListeners(s *survey) {
-	known := s.brokers.where(hasSettings)
+	known, o := s.brokers.where(hasSettings), max(c.groupsOwner, c.txnsOwner)
 	lacks := func(name string) func(*broker) bool {
 		return func(b *broker) bool { return !slices.Contains(b.listenerNames(), name) }
 	}
 	for _, data := range known.where(isDataBroker) {
 		for _, name := range data.listenerNames() {
 			if lacking := known.where(hasSidecar).where(lacks(name)); lacking != nil {
-				c.add(Fail, "Some coordinator brokers (%s) lack the data brokers' listener %s, so its clients would find no coordinator. Add it to these brokers and their sidecars.", lacking, name)
+				c.addGap(o, Warn, "Some brokers with a sidecar (%s) lack the other brokers' listener %s, so its clients would find no coordinator. Add it to these brokers and their sidecars.", lacking, name)
 			}
 		}
 	}
 	for _, b := range known.where(hasSidecar) {
 		name := b.listeners().InterBroker
-		if lacking := known.where(lacks(name)); lacking != nil {
-			c.add(Fail, "Some brokers (%s) lack the listener %s, on which a coordinator broker connects to them. Give all brokers the same inter.broker.listener.name.", lacking, name)
+		if lacking := known.where(lacks(name)); name != "" && lacking != nil {
+			c.addGap(o, Warn, "Some brokers (%s) lack the listener %s, on which a broker with a sidecar connects to them. Give all brokers the same inter.broker.listener.name.", lacking, name)
 		}
 	}
 }

@@ -1,13 +1,11 @@
 package check
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -105,78 +103,41 @@ func (c *checker) nodeID(context.Context) {
 	}
 }
 
-// advertised checks the address to which clients connect. They look up the coordinator's node id in Metadata and
+// unadvertised explains that no broker advertises this sidecar. Clients look up the coordinator's node id in Metadata, and
 // connect to that node's address.
-func (c *checker) advertised(ctx context.Context, l config.Listener, brokers []kmsg.MetadataResponseBroker) {
-	var at []string
-	for _, b := range brokers {
-		if addressOf(b) == advertisedBy(l) {
-			c.add(OK, "Broker %d advertises kcoord's address, %s.", b.NodeID, addressOf(b))
-			c.node = b.NodeID
-			c.otherSidecars(ctx, l, brokers)
-			return
+func (c *checker) unadvertised(ctx context.Context) {
+	if c.fronts == nil {
+		c.add(Warn, "kcoord cannot tell which brokers have a sidecar, and whether all replicas of %s have one. This check needs a login at the upstream of a listener.", bothTopics)
+	}
+	for _, f := range c.fronts {
+		var at []string
+		for _, b := range f.brokers {
+			at = append(at, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
 		}
-		at = append(at, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
+		switch own := advertisedBy(f.Listener); {
+		case len(at) > 1:
+			c.addGap(max(c.groupsOwner, c.txnsOwner), Warn, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. "+
+				"When kcoord runs, put this address into advertised.listeners of the broker behind it, and restart that broker. Or run kcoord as a gateway (gateway.listen).", firstNames(at), own)
+		case instanceAt(ctx, addressOf(f.brokers[0]), account.ThroughSidecar(f.Upstream, f.Listener)) != "":
+			c.add(Warn, "The broker already advertises a sidecar (broker %s), so clients would not find this one at %s. Give each sidecar its own broker, or run gateways (gateway.listen). "+
+				"If both addresses lead to this kcoord, set advertise to the broker's.", at[0], own)
+		default:
+			c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], own)
+		}
 	}
-	if len(at) == 1 && instanceAt(ctx, addressOf(brokers[0]), account.ThroughSidecar(l.Upstream, l)) != "" {
-		c.add(Warn, "The broker already advertises a sidecar (broker %s), so clients would not find this one at %s. Give each sidecar its own broker, or run gateways (gateway.listen). "+
-			"If both addresses lead to this kcoord, set advertise to the broker's.", at[0], advertisedBy(l))
-		return
-	}
-	if len(at) == 1 {
-		c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], advertisedBy(l))
-		return
-	}
-	if leavesNewNames(c.config) { // during a roll-out, kcoord starts before its broker advertises kcoord's address
-		c.add(Warn, "No broker advertises kcoord's address yet, so clients still bypass kcoord. When kcoord runs, put %s into advertised.listeners of the broker behind it, and restart that broker.", advertisedBy(l))
-		return
-	}
-	c.add(Fail, "None of the brokers (%s) advertises kcoord's address, %s, so clients would bypass kcoord. Set advertised.listeners of the broker behind kcoord to this address, or run kcoord as a gateway (gateway.listen).",
-		strings.Join(at, ", "), advertisedBy(l))
 }
 
-const notOneQuorum = "The sidecars of the brokers are not nodes of one quorum, so each has its own groups. Keep their data folders, give their groups and transactional ids back to the brokers, and then form one quorum with one --cluster-id."
-
-// otherSidecars checks that all other brokers have a sidecar, and that the sidecars are one quorum.
-func (c *checker) otherSidecars(ctx context.Context, l config.Listener, brokers []kmsg.MetadataResponseBroker) {
-	if len(brokers) == 1 {
-		return
-	}
-	var without []string
-	quorum, isOneQuorum := "", true
-	for _, b := range brokers {
-		if instance := instanceAt(ctx, addressOf(b), account.ThroughSidecar(l.Upstream, l)); instance != "" {
-			quorum = cmp.Or(quorum, instance)
-			isOneQuorum = isOneQuorum && instance == quorum && strings.HasPrefix(instance, upstream.QuorumPrefix)
-			c.markersThrough(ctx, l, addressOf(b))
-		} else if addressOf(b) != advertisedBy(l) {
-			without = append(without, fmt.Sprintf("%d at %s", b.NodeID, addressOf(b)))
-		}
-	}
-	switch {
-	case !isOneQuorum:
-		c.add(Fail, notOneQuorum)
-	case len(without) > 0 && c.layout == undecided:
-		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. %s", firstNames(without), twoLayouts)
-	case len(without) > 0:
-		c.add(Warn, "No kcoord responds at the addresses of these brokers: %s. Give each broker a sidecar of the same quorum before clients connect.", firstNames(without))
-	default:
-		c.add(OK, "All other brokers have sidecars of one quorum.")
-	}
+// isAccountsListener reports whether kcoord's account uses the same listener of the brokers as l.
+func (c *checker) isAccountsListener(l config.Listener) bool {
+	shared, ok := account.SharedListener(c.config)
+	return ok && shared.Name == l.Name
 }
 
 // markersThrough checks that kcoord can send transaction markers through the given sidecar, and that the broker then still sees
 // the principal of kcoord's account.
 func (c *checker) markersThrough(ctx context.Context, l config.Listener, sidecar string) {
-	if shared, ok := account.SharedListener(c.config); !ok || shared.Name != l.Name {
-		return
-	}
-	const ownAddresses = "Set upstream.bootstrap.servers to a listener on which the brokers advertise their own addresses"
-	toConnect, toKeepPrincipal := ownAddresses+", or correct upstream.ssl.*", ownAddresses
-	if c.layout == coordinatorBrokers {
-		toConnect = "Let upstream.ssl.truststore.* trust the sidecars, and let the sidecars trust the account's certificate"
-		toKeepPrincipal = "Give each sidecar ssl.client.auth=required and upstream.issuer.ssl.keystore.location"
-	}
+	const toConnect = "Let upstream.ssl.truststore.* trust the sidecars, and let the sidecars trust the account's certificate"
+	const toKeepPrincipal = "Give each sidecar ssl.client.auth=required and upstream.issuer.ssl.keystore.location"
 	var conn *upstream.Conn
 	a, err := account.Open(account.ThroughSidecar(c.config.Account, l), ssl.Open)
 	if err == nil {

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/config/account"
-	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
@@ -24,7 +24,9 @@ func (c *checker) leavesPortToBroker(ctx context.Context, l config.Listener) boo
 		return true
 	}
 	f := p.Inspect(ctx)
-	c.hasUnmovedListener = c.hasUnmovedListener || !f.HasMoved
+	if !f.HasMoved {
+		c.unmoved = append(c.unmoved, l.Name)
+	}
 	switch {
 	case f.Mistake != nil:
 		c.add(Fail, "kcoord cannot take the port %s: %v.", l.Listen, f.Mistake)
@@ -57,25 +59,7 @@ func couldListen(address string) error {
 	return nil
 }
 
-// movedBrokers checks which brokers have handed their ports to sidecars, and now listen on a loopback address. A broker's
-// advertised addresses stay the same when it moves, so they do not reveal the move.
-func (c *checker) movedBrokers(ctx context.Context, s *survey) {
-	unmoved := s.brokers.where(func(b *broker) bool { return b.isOwn && c.hasUnmovedListener || isDataBroker(b) })
-	isInUse := func(b *broker) bool { // this sidecar's broker counts only after kcoord has run here; otherwise kcoord init, which precedes the broker's move to loopback, would fail
-		return (hasInternalReplica(b) || hasUserPartitions(b)) && (!b.isOwn || datafolder.IsUsed(c.config.Data))
-	}
-	if unmoved != nil {
-		level := Warn
-		if unmoved.any(isInUse) && !leavesNewNames(c.config) { // new groups or transactional ids already go to kcoord, so all brokers in use should have moved by now
-			level = Fail
-		}
-		c.add(level, "Clients bypass kcoord at the brokers that still have their ports: %s. Run kcoord init on their machines if they have no sidecar yet. Then move these brokers to loopback, one at a time.", unmoved)
-		return
-	}
-	for _, f := range c.fronts {
-		c.advertised(ctx, f.Listener, f.brokers)
-	}
-}
+func (c *checker) hasNotMoved(l config.Listener) bool { return slices.Contains(c.unmoved, l.Name) }
 
 // toolsAddress returns an address from which Kafka's tools can bootstrap. It prefers the sidecar's port to the broker's loopback
 // port. The loopback port has no TLS, but the tools need TLS to reach the other brokers.
@@ -95,8 +79,9 @@ func (c *checker) unservedListeners(own *broker) {
 	if !c.config.TakesPort {
 		addresses = append(addresses, c.config.Upstreams...) // the account may have a listener of its own
 	}
-	if names := sidecars.Unserved(own.settings, addresses); names != nil {
-		c.add(Warn, "Some listeners of broker %d do not lead through its sidecar: %s. Their clients bypass the member check, and nothing verifies their transactions. "+
+	isInterBroker := func(name string) bool { return name == own.listeners().InterBroker } // it has its own findings
+	if names := slices.DeleteFunc(sidecars.Unserved(own.settings, addresses), isInterBroker); len(names) > 0 {
+		c.add(Warn, "Some listeners of broker %d do not lead through its sidecar: %s. Their clients bypass kcoord. "+
 			"Add these listeners to kcoord's listeners, unless no application uses them.", own.id, strings.Join(names, ", "))
 	}
 }

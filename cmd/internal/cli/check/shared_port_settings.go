@@ -28,6 +28,9 @@ func (c *checker) brokersTLS(of kadm.ResourceConfig) {
 		if err := l.CheckClientAuth(name, values); err != nil {
 			c.add(Fail, "kcoord admits clients without a certificate: %v. Set up mutual TLS in kcoord (%s#set-up-mutual-tls).", err, securityPage)
 		}
+		if !c.hasNotMoved(l) {
+			continue
+		}
 		if key := prefix + "ssl.keystore.location"; values[key] != l.SSL.KeystoreLocation {
 			overriding = append(overriding, key)
 		}
@@ -36,7 +39,7 @@ func (c *checker) brokersTLS(of kadm.ResourceConfig) {
 		}
 	}
 	overriding = slices.DeleteFunc(overriding, func(key string) bool { return !isDynamic[key] })
-	if c.hasUnmovedListener && len(overriding) > 0 {
+	if c.unmoved != nil && len(overriding) > 0 {
 		slices.Sort(overriding)
 		c.add(Fail, "These settings of the broker were changed with kafka-configs, so its move would cut off its clients: %s. "+
 			"Put their values into server.properties, restart the broker, and delete them with kafka-configs.", strings.Join(overriding, ", "))

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/cli/placement"
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -24,7 +25,12 @@ type Site struct {
 
 // OpenSite surveys the cluster with kcoord's account.
 func OpenSite(ctx context.Context, sidecar config.Config) (*Site, error) {
-	c := &checker{config: sidecar, layout: coordinatorBrokers}
+	c := &checker{config: sidecar}
+	for _, l := range sidecar.Listeners {
+		if sidecar.TakesPort {
+			c.leavesPortToBroker(ctx, l)
+		}
+	}
 	if !c.connect(ctx) {
 		return nil, c.problem()
 	}
@@ -33,7 +39,7 @@ func OpenSite(ctx context.Context, sidecar config.Config) (*Site, error) {
 	}
 	site := &Site{c, c.survey(ctx)}
 	if site.s == nil {
-		c.add(Fail, "kcoord finds no broker that advertises this sidecar. Use the settings of a coordinator broker's sidecar, and run kcoord check.")
+		c.add(Fail, "kcoord finds no broker that advertises this sidecar. Use the settings of one of the sidecars, and run kcoord check.")
 	} else {
 		c.allBrokersListed(site.s)
 	}
@@ -87,34 +93,36 @@ func (site *Site) UseAccount(conn *upstream.Conn, a upstream.Account) error {
 	return nil
 }
 
-// CoordinatorBrokers returns the placement goal that puts __consumer_offsets and __transaction_state on the coordinator brokers.
-// It fails unless the sidecars of these brokers are ready.
-func (site *Site) CoordinatorBrokers(ctx context.Context) (placement.Goal, error) {
+// WithSidecars returns the placement goal that puts __consumer_offsets and __transaction_state on the brokers that have a sidecar.
+// It fails unless these sidecars are ready.
+func (site *Site) WithSidecars(ctx context.Context) (placement.Goal, error) {
 	c, s := site.c, site.s
-	if s.brokers.except(hasSidecar) == nil || !s.brokers.any(isDataBroker) && !c.hasCoordinatorBrokers(s) {
-		return placement.Goal{}, errors.New("all running brokers have a sidecar: this command is only for coordinator brokers beside data brokers")
+	if !s.brokers.any(isDataBroker) {
+		return placement.Goal{}, errors.New("all brokers that respond have a sidecar: this command is only for clusters in which some have none")
 	}
-	if !c.sidecarsAreReady(ctx, s) {
-		return placement.Goal{}, fmt.Errorf("the sidecars are not ready (see kcoord check): %w", c.problem())
+	if err := c.checkSidecars(ctx, s); err != nil {
+		return placement.Goal{}, fmt.Errorf("the sidecars are not ready (see kcoord check): %w", err)
 	}
-	coordinators := s.brokers.where(hasSidecar)
-	g := site.goal(coordinators)
-	g.NeedsCordon, g.Cordoned, g.Settings = c.obeysCordons(), coordinators.where(isCordoned).ids(), s.own.settings
+	g := site.goal(s.brokers.where(hasSidecar))
+	g.Settings = s.own.settings
+	if small := s.smallBrokers(); c.obeysCordons() {
+		g.Cordon, g.Cordoned = small.ids(), small.where(isCordoned).ids()
+	}
 	return g, nil
 }
 
-// DataBrokers returns the placement goal that puts __consumer_offsets and __transaction_state on the data brokers that are not
-// cordoned.
-func (site *Site) DataBrokers() (placement.Goal, error) {
+// WithoutSidecars returns the placement goal that puts __consumer_offsets and __transaction_state on the brokers that have neither
+// a sidecar nor a cordon. The argument status comes from the running sidecar.
+func (site *Site) WithoutSidecars(status *adminpb.DescribeStatusResponse) (placement.Goal, error) {
 	others := site.s.brokers.except(hasSidecar)
 	targets, absent := others.where(isDataBroker).except(isCordoned), others.except(isDataBroker).where(hasUserPartitions)
-	switch {
-	case !leavesNewNames(site.c.config):
-		return placement.Goal{}, errors.New("new groups could get two coordinators: set broker.groups=.* and broker.transactional.ids=.* in each kcoord, and run kcoord config reload")
+	switch groups, txns := leavesNewNames(site.c.config, status); {
+	case !groups || !txns:
+		return placement.Goal{}, errors.New("new names may still go to kcoord, and would get two coordinators: run kcoord groups give-back '.*' and kcoord txns give-back '.*'")
 	case absent != nil:
 		return placement.Goal{}, fmt.Errorf("some brokers (%s) are down or do not respond, so they would get no replicas: start them", absent)
 	case targets == nil:
-		return placement.Goal{}, errors.New("all running brokers have a sidecar or a cordon: start a data broker, or lift its cordon")
+		return placement.Goal{}, errors.New("all running brokers have a sidecar or a cordon: start a broker without a sidecar, or lift its cordon")
 	}
 	return site.goal(targets), nil
 }

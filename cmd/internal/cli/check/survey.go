@@ -44,6 +44,12 @@ type survey struct {
 	topicsErr error
 }
 
+// needsSidecar reports whether a broker has a replica of an internal topic. If a topic is missing or hidden, any broker may have
+// or get one.
+func (s *survey) needsSidecar(b *broker) bool {
+	return b.hasInternalReplica || slices.ContainsFunc(s.topics, func(t internalTopic) bool { return t.replicas == nil })
+}
+
 var internalTopics = []string{sidecars.OffsetsTopic, sidecars.TransactionsTopic}
 
 const bothTopics = sidecars.OffsetsTopic + " and " + sidecars.TransactionsTopic
@@ -56,8 +62,8 @@ type internalTopic struct {
 
 type broker struct {
 	id                 int32
-	host               string // empty if the broker is down
-	isOwn              bool
+	host               string            // empty if the broker is down
+	awaitsSidecar      bool              // the broker sends its clients to the sidecar that is being checked, even if that does not run
 	answer             answer            // who responds at the broker's advertised addresses
 	settings           map[string]string // nil if they cannot be read
 	hasInternalReplica bool
@@ -66,11 +72,10 @@ type broker struct {
 
 func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
 
-// Exactly one of these four functions is true for each broker. The broker behind the sidecar that is being checked always counts
-// as having a sidecar, even if the sidecar does not run yet. A broker is silent if nothing answers at its advertised address:
-// either its sidecar does not run, or this machine cannot reach the address.
+// Exactly one of these four functions is true for each broker. A data broker answers itself at its advertised address. A broker
+// is silent if nothing answers there: either its sidecar does not run, or this machine cannot reach the address.
 
-func hasSidecar(b *broker) bool   { return b.isOwn || b.answer.isKcoord() }
+func hasSidecar(b *broker) bool   { return b.awaitsSidecar || b.answer.isKcoord() }
 func isDataBroker(b *broker) bool { return !hasSidecar(b) && !isDown(b) && b.answer.err == nil }
 func isSilent(b *broker) bool     { return !hasSidecar(b) && b.answer.err != nil }
 func isDown(b *broker) bool       { return b.host == "" }
@@ -132,18 +137,18 @@ func (c *checker) survey(ctx context.Context) *survey {
 		s.own = cmp.Or(s.own, get(id))
 		for i, a := range f.probeAll(ctx) {
 			b := get(f.brokers[i].NodeID)
-			b.host = f.brokers[i].Host
 			// A broker may answer directly on one listener and have a sidecar on another. So keep an answer from kcoord,
-			// whichever listener it came from.
-			if !b.answer.isKcoord() && (a.isKcoord() || a.err != nil) {
+			// whichever listener it came from. Otherwise prefer the account's listener, which this machine must be able to reach.
+			if !b.answer.isKcoord() && (a.isKcoord() || b.host == "" || c.isAccountsListener(f.Listener)) {
 				b.answer = a
 			}
+			b.host = f.brokers[i].Host
 		}
 	}
 	if s.own == nil {
 		return nil
 	}
-	s.own.isOwn = true
+	s.own.awaitsSidecar = len(c.unmoved) < len(c.config.Listeners)
 	live := slices.Sorted(maps.Keys(byID))
 	c.readReplicas(s, get)
 	s.brokers = slices.SortedFunc(maps.Values(byID), func(a, b *broker) int { return cmp.Compare(a.id, b.id) })

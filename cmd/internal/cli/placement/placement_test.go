@@ -39,7 +39,7 @@ func newKafka(t *testing.T) *fakeKafka {
 }
 
 func (k *fakeKafka) goal() Goal {
-	g := Goal{Brokers: []int32{2, 3, 4}, NeedsCordon: true, Settings: map[string]string{"transaction.state.log.num.partitions": "1", "transaction.state.log.segment.bytes": "9"}}
+	g := Goal{Brokers: []int32{2, 3, 4}, Cordon: []int32{2, 3, 4}, Settings: map[string]string{"transaction.state.log.num.partitions": "1", "transaction.state.log.segment.bytes": "9"}}
 	g.Cordoned = slices.DeleteFunc(slices.Clone(g.Brokers), func(id int32) bool { return k.cordons[fmt.Sprint(id)] == "" })
 	return g
 }

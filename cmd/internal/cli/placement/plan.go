@@ -27,10 +27,8 @@ const (
 type Goal struct {
 	Brokers []int32
 	Racks   map[int32]string // the rack of each broker
-	// NeedsCordon means that every broker in Brokers must be cordoned when the plan is done. Cordoned lists the brokers that are
-	// cordoned now.
-	NeedsCordon bool
-	Cordoned    []int32
+	// Cordon lists the brokers that must be cordoned when the plan is done. Cordoned lists those of them that are cordoned now.
+	Cordon, Cordoned []int32
 	// Settings contains a broker's settings, which determine how a missing topic is created. If Settings is nil, the plan creates
 	// no topic.
 	Settings map[string]string
@@ -92,11 +90,10 @@ func NewPlan(ctx context.Context, cluster kmsg.Requestor, g Goal) (p Plan, err e
 		}
 		p.Topics, assigns = append(p.Topics, t), assigns || t.toAssign != nil
 	}
-	switch {
-	case g.NeedsCordon && assigns: // Kafka assigns no replica to a cordoned broker
-		p.Uncordon, p.Cordon = g.Cordoned, g.Brokers
-	case g.NeedsCordon:
-		p.Cordon = without(g.Brokers, g.Cordoned)
+	if assigns { // Kafka assigns no replica to a cordoned broker
+		p.Uncordon, p.Cordon = g.Cordoned, g.Cordon
+	} else {
+		p.Cordon = without(g.Cordon, g.Cordoned)
 	}
 	return p, nil
 }
