@@ -84,6 +84,12 @@ func owning(groups, txns int32) *adminpb.DescribeStatusResponse {
 
 // leaveToBrokers makes the brokers the only coordinators.
 func (f *fakeCluster) leaveToBrokers() {
+	f.status = owning(0, 0)
+	f.status.NewGroupsAtBroker, f.status.NewTxnsAtBroker = new(true), new(true)
+}
+
+// leaveBySettings is leaveToBrokers for a kcoord that does not report where new names go.
+func (f *fakeCluster) leaveBySettings() {
 	f.status, f.kcoord = owning(0, 0), append(f.kcoord, "broker.groups=.*", "broker.transactional.ids=.*")
 }
 

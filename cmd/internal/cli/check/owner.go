@@ -37,8 +37,12 @@ func owners(c config.Config, status *adminpb.DescribeStatusResponse, isRunning b
 	return of(status.Groups, newGroups), of(status.TransactionalIds, newTxns)
 }
 
-// leavesNewNames reports whether all new groups and all new transactional ids are known to stay with the brokers.
-func leavesNewNames(c config.Config, _ *adminpb.DescribeStatusResponse) (groups, txns bool) {
+// leavesNewNames reports whether all new groups and all new transactional ids are known to stay with the brokers. It uses
+// the settings only if status does not tell.
+func leavesNewNames(c config.Config, status *adminpb.DescribeStatusResponse) (groups, txns bool) {
+	if status != nil && status.NewGroupsAtBroker != nil {
+		return status.GetNewGroupsAtBroker(), status.GetNewTxnsAtBroker()
+	}
 	matchesAll := func(pattern *regexp.Regexp) bool { return pattern != nil && pattern.MatchString(randomName()) }
 	return matchesAll(c.BrokerGroups), matchesAll(c.BrokerTxns)
 }

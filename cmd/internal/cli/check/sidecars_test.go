@@ -91,11 +91,12 @@ func TestSidecarsOnNewBrokers(t *testing.T) {
 		"a single group was taken": {func(f *fakeCluster) {
 			onDataBrokers(f)
 			f.leaveToBrokers()
-			f.status = owning(1, 0)
+			f.status.Groups = new(int32(1))
 		}, []string{"FAIL .* not behind a sidecar"}, ""},
 		"only new names go to kcoord": {func(f *fakeCluster) {
 			onDataBrokers(f)
-			f.status = owning(0, 0)
+			f.leaveToBrokers()
+			f.status.NewTxnsAtBroker = new(false)
 		}, []string{"FAIL .* not behind a sidecar"}, ""},
 		"the admin API is silent": {func(f *fakeCluster) {
 			onDataBrokers(f)
@@ -103,7 +104,7 @@ func TestSidecarsOnNewBrokers(t *testing.T) {
 		}, []string{"FAIL .* not behind a sidecar.* admin API does not tell"}, ""},
 		"the admin API is silent, but the settings leave new names": {func(f *fakeCluster) {
 			onDataBrokers(f)
-			f.leaveToBrokers()
+			f.leaveBySettings()
 			f.status = nil
 		}, []string{"WARN .* not behind a sidecar.* admin API does not tell"}, "FAIL"},
 		"a single replica":              {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{"WARN __consumer_offsets has partitions with fewer than 2", anyCommand}, "FAIL"},
@@ -264,7 +265,7 @@ func TestSidecarsOnAllBrokers(t *testing.T) {
 		}, []string{"FAIL None of the brokers"}, ""},
 		"the same, as a mere proxy": {func(f *fakeCluster) {
 			beforeInit(f)
-			f.leaveToBrokers()
+			f.leaveBySettings()
 			f.takesPorts, f.status = false, nil
 		}, []string{"WARN None of the brokers"}, "FAIL"},
 		"no login for the clients' listener": {func(f *fakeCluster) {
@@ -289,7 +290,7 @@ func TestSidecarsForClientsOnly(t *testing.T) {
 		"one broker verifies, but kcoord has only groups": {func(f *fakeCluster) {
 			f.set(verificationKey, "true", 2)
 			f.leaveToBrokers()
-			f.status = owning(1, 0)
+			f.status.Groups = new(int32(1))
 		}, []string{"WARN" + bypass}, twoWarnings},
 		"a fourth broker without a sidecar": {func(f *fakeCluster) { f.brokers[4] = &fakeBroker{settings: f.brokers[1].settings} },
 			[]string{"WARN" + bypass, `WARN Nothing verifies .* \(4\)`}, "FAIL"},
@@ -356,11 +357,17 @@ func TestGoalsOfSite(t *testing.T) {
 			f.topics["logs"] = [][]int32{{4}}
 		}, "[3 4] [3] <nil>", "[1 2] <nil>"},
 		"replication bypasses a sidecar": {func(f *fakeCluster) { f.brokers[4].between = itself }, "inter-broker listener", "[1 2] <nil>"},
-		"new names go to kcoord":         {func(f *fakeCluster) { f.kcoord = nil }, "[3 4] <nil>", "give-back"},
-		"a cordoned data broker":         {func(f *fakeCluster) { f.set(cordonKey, "*", 1) }, "[3 4] [3 4] <nil>", "[2] <nil>"},
-		"a data broker is down":          {func(f *fakeCluster) { delete(f.brokers, 2) }, "[3 4] <nil>", "(2) are down"},
-		"a sidecar is cut off":           {func(f *fakeCluster) { f.brokers[3].client += withoutLeader }, "reach no leader", "[1 2] <nil>"},
-		"no data brokers":                {func(f *fakeCluster) { f.answer(inQuorum, inQuorum, 1, 2) }, "in which some have none", "start a broker without"},
+		"new names go to kcoord":         {func(f *fakeCluster) { f.status.NewGroupsAtBroker = new(false) }, "[3 4] <nil>", "give-back"},
+		"kcoord does not tell":           {func(f *fakeCluster) { f.status = owning(0, 0) }, "[3 4] <nil>", "give-back"},
+		"only the settings tell":         {(*fakeCluster).leaveBySettings, "[3 4] <nil>", "[1 2] <nil>"},
+		"the settings are not in force": {func(f *fakeCluster) {
+			f.leaveBySettings()
+			f.status.NewGroupsAtBroker, f.status.NewTxnsAtBroker = new(false), new(false)
+		}, "[3 4] <nil>", "give-back"},
+		"a cordoned data broker": {func(f *fakeCluster) { f.set(cordonKey, "*", 1) }, "[3 4] [3 4] <nil>", "[2] <nil>"},
+		"a data broker is down":  {func(f *fakeCluster) { delete(f.brokers, 2) }, "[3 4] <nil>", "(2) are down"},
+		"a sidecar is cut off":   {func(f *fakeCluster) { f.brokers[3].client += withoutLeader }, "reach no leader", "[1 2] <nil>"},
+		"no data brokers":        {func(f *fakeCluster) { f.answer(inQuorum, inQuorum, 1, 2) }, "in which some have none", "start a broker without"},
 	} {
 		f := finishedCluster()
 		f.leaveToBrokers()
