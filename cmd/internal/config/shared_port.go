@@ -63,7 +63,7 @@ func (c Config) ReadBrokersFile() (f BrokersFile, err error) {
 	if c.propertiesFile == "" {
 		return f, nil
 	}
-	used := []string{perIPKey, overridesKey}
+	used := []string{perIPKey, overridesKey, "inter.broker.listener.name", "security.inter.broker.protocol"}
 	for _, s := range c.followedTLS() {
 		used = append(used, referencedKeys(s)...)
 	}

@@ -52,6 +52,9 @@ func (s *server) pathView() (v clientpath.View, hasBroker bool) {
 			v.Leader = leader.Node
 		}
 	}
+	if l := s.replicationPort(); l != nil { // kcoord's account may have no login there, and other brokers may still have that port
+		v.Skipped = l.Name
+	}
 	if v.IsGateway {
 		v.Brokers = s.upstream.Live()
 	} else if f := s.layout.Facts(); f != nil {

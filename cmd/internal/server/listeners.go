@@ -19,6 +19,7 @@ func (s *server) openListeners() (l listeners, err error) {
 	if err := adoptSockets(s.config); err != nil {
 		return l, err
 	}
+	s.readReplicationName()
 	for _, c := range s.config.Listeners {
 		if err := s.openClientListener(c); err != nil {
 			return l, err

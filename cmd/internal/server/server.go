@@ -81,6 +81,8 @@ type server struct {
 	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
 	checkCommand string
 
+	replicationInFile string // see replicationName
+
 	clientListeners []*clientListener
 	stores          map[ssl.Settings]*ssl.Stores
 	watched         []*watchedFiles

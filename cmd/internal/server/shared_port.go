@@ -32,6 +32,9 @@ type sharedPort struct {
 	// port to clients. A restarted broker has a new socket, which needs a new check.
 	cleared atomic.Pointer[localuser.Socket]
 
+	// isUnmoved is true if the broker had the port when it last ran. Unlike Finding.BrokerHasPort, it lasts while the broker is down.
+	isUnmoved atomic.Bool
+
 	// Only inspect uses these fields.
 	followed     localuser.Socket // the broker's socket at the time when kcoord last applied the broker's TLS settings
 	limitMistake error            // a wrong connection limit in the broker's file; it lasts until the broker restarts and rereads the file
@@ -59,6 +62,7 @@ func (l *clientListener) sharePort() error {
 	}
 	l.socket, l.shared = heldsocket.NewRefusing(addr), &sharedPort{SharedPort: port}
 	l.MayTakePort = l.shared.mayOpen
+	l.shared.isUnmoved.Store(port.BrokerHasPort())
 	return nil
 }
 
@@ -66,7 +70,7 @@ func (l *clientListener) sharePort() error {
 func (l *clientListener) hasPort() bool { return l.shared == nil || l.socket.IsAccepting() }
 
 func (s *server) hasPorts() bool {
-	return !slices.ContainsFunc(s.clientListeners, func(l *clientListener) bool { return !l.hasPort() })
+	return !slices.ContainsFunc(s.activeListeners(), func(l *clientListener) bool { return !l.hasPort() })
 }
 
 // finding returns the result of the latest inspection of a shared port. It returns the zero value for a port that is not shared.
@@ -77,9 +81,9 @@ func (l *clientListener) finding() account.Finding {
 	return *l.shared.latest.Load()
 }
 
-// portsAtBroker returns the addresses of kcoord's client listeners whose port the broker currently occupies.
+// portsAtBroker returns the addresses of the active listeners whose port the broker currently occupies.
 func (s *server) portsAtBroker() (addresses []string) {
-	for _, l := range s.clientListeners {
+	for _, l := range s.activeListeners() {
 		if l.finding().BrokerHasPort {
 			addresses = append(addresses, l.address())
 		}
@@ -103,7 +107,7 @@ func (s *server) sharedPorts() *sidecars.SharedPorts {
 		return nil
 	}
 	shared := &sidecars.SharedPorts{AreTaken: s.hasPorts()}
-	for _, l := range s.clientListeners {
+	for _, l := range s.activeListeners() {
 		shared.Upstreams = append(shared.Upstreams, l.config.Upstream.Servers...)
 	}
 	return shared
@@ -132,6 +136,9 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 	now.Mistake = cmp.Or(now.Mistake, fileMistake)
 	if hadPort || l.hasPort() { // kcoord itself holds the port; Inspect mistakes kcoord's socket for the broker's if both run as the same user
 		now.BrokerHasPort = false
+	}
+	if now.HasMoved || now.BrokerHasPort {
+		l.shared.isUnmoved.Store(now.BrokerHasPort)
 	}
 	l.shared.latest.Store(&now)
 	if now.Mistake != nil && fmt.Sprint(now.Mistake) != fmt.Sprint(before.Mistake) {

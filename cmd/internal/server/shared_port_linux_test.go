@@ -211,3 +211,38 @@ func TestOtherUserGetsNothing(t *testing.T) {
 		nc.Close()
 	}
 }
+
+// A sidecar gets the listener for replication long before its broker's next restart.
+func TestBrokerKeepsItsPortForReplication(t *testing.T) {
+	t.Parallel()
+	m, between, behind := newMachine(t), freeport.Address(), freeport.Address()
+	folder := t.TempDir()
+	for name, text := range map[string]string{"server.properties": "inter.broker.listener.name=INTERNAL", "kcoord.yaml": "properties: server.properties"} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kept := must(net.Listen("tcp", between))
+	defer kept.Close()
+	m.startBroker(t, m.loopback, false)
+	n := m.startSidecar(t, os.Geteuid(), fmt.Sprintf("PLAINTEXT config=%s/kcoord.yaml listeners=SSL://:%d,INTERNAL://%s "+
+		"listener.security.protocol.map=INTERNAL:PLAINTEXT listener.name.internal.upstream=%s", folder, m.port, between, behind))
+	m.connect(t, true)
+	eventually(t, func() error {
+		return expect("the log names the port", strings.Contains(n.logged(), "the broker still has the port "+between), true)
+	})
+	eventually(t, func() error { return n.serves("/readyz", "ok\n") })
+
+	kept.Close()
+	m.startBroker(t, behind, false)
+	eventually(t, func() error {
+		nc, err := net.Dial("tcp", between)
+		if err != nil {
+			return err
+		}
+		defer nc.Close()
+		r, err := upstream.Identify(t.Context(), nc)
+		return errors.Join(err, expect("kcoord answers", r.Instance != "", true))
+	})
+	eventually(t, func() error { return n.serves("/readyz", "ok\n") })
+}

@@ -35,7 +35,7 @@ func (s *server) singleSidecar() []sidecars.Node {
 		return nil
 	}
 	n := sidecars.Node{Broker: c.NodeID, Shared: s.sharedPorts()}
-	for _, l := range s.clientListeners {
+	for _, l := range s.activeListeners() {
 		n.Addresses = append(n.Addresses, l.address())
 	}
 	return []sidecars.Node{n}
@@ -46,7 +46,7 @@ func (q *quorumNode) sidecars() (all []sidecars.Node) {
 	status := q.replica.Status()
 	for _, m := range slices.Concat(status.Observers, status.Voters) {
 		i := infoOf(m)
-		n := sidecars.Node{ID: m.Node, Broker: i.Broker, Shared: i.Shared, IsLost: i.Address == clientpath.Lost, IsGone: m.IsGone}
+		n := sidecars.Node{ID: m.Node, Broker: i.Broker, Shared: i.Shared, IsLost: i.Address == clientpath.Lost, IsGone: m.IsGone, IsOld: !i.RelaysVerification}
 		if i.Port == 0 || m.IsGone { // Port is 0 until the node has published its info
 			n.Broker = latestBrokerOf(m)
 		}

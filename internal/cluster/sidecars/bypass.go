@@ -17,6 +17,9 @@ type SharedPorts struct {
 	AreTaken  bool     `json:"areTaken"`  // the sidecar holds all ports
 }
 
+// moveAdvice tells how a sidecar gets all ports of its broker.
+const moveAdvice = "run kcoord init on its machine, and restart it"
+
 // keepsPort reports whether a broker still listens on the port that its sidecar should take over. It prefers the broker's
 // settings to the sidecar's report, which can be wrong in two ways: a sidecar also releases the port while its broker is down,
 // and a dead sidecar cannot withdraw its report.
@@ -46,12 +49,11 @@ func (f Facts) checkSharedPorts() error {
 		case f.keepsPort(broker) && !slices.Contains(f.Live, broker):
 			return fmt.Errorf("broker %d is down, so kcoord cannot tell whether it has moved to loopback: start it", broker)
 		case f.keepsPort(broker):
-			return fmt.Errorf("broker %d has not moved to loopback, so clients can bypass kcoord: add all lines of its move to server.properties "+
-				"(kcoord init writes them to /etc/kcoord/move.properties), and restart it", broker)
+			return fmt.Errorf("broker %d has not moved to loopback, so clients can bypass kcoord: %s", broker, moveAdvice)
 		case len(f.unadvertised(broker)) > 0:
 			return fmt.Errorf("broker %d does not advertise its sidecar at %s: correct its %s", broker, strings.Join(f.unadvertised(broker), " and "), advertisedKey)
 		case unserved != nil:
-			return fmt.Errorf("clients can bypass kcoord on the listener %s of broker %d: add it to the sidecar's listeners, or remove it from the broker", unserved[0], broker)
+			return fmt.Errorf("clients can bypass kcoord on the listener %s of broker %d: %s", unserved[0], broker, moveAdvice)
 		}
 	}
 	return nil

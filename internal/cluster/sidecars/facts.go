@@ -18,6 +18,8 @@ type Facts struct {
 	Shared map[int32]SharedPorts
 	// Gone has the brokers whose sidecar no longer responds to the leader.
 	Gone map[int32]bool
+	// Old has the brokers whose sidecar is of release 0.8.0. It relays a verification only if some broker has no sidecar.
+	Old map[int32]bool
 	// AwaitsSidecars means that some sidecars have not yet reported which broker they belong to. It becomes false at the latest
 	// when startDelay has passed since this node first reached its own broker.
 	AwaitsSidecars bool
@@ -131,18 +133,43 @@ func (f Facts) checkReplicas(topic string) error {
 
 // CheckVerification returns an error unless the requests with which brokers verify transactions reach kcoord.
 func (f Facts) CheckVerification() error {
-	if err := f.checkReplicas(TransactionsTopic); err != nil {
-		return err
+	all := distinct(slices.Concat(f.Live, f.Replicas[TransactionsTopic]))
+	coordinators := f.Replicas[TransactionsTopic]
+	hasDataBrokers := slices.ContainsFunc(all, func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
+	switch {
+	case f.IsStale:
+		return fmt.Errorf("the replicas of %s are unknown: %w", TransactionsTopic, f.Err)
+	case coordinators == nil && len(all) > 0 && !slices.ContainsFunc(all, func(broker int32) bool { return !f.reachesSidecar(broker) }):
+		coordinators = all // any broker can get a replica
+	default:
+		if err := f.checkReplicas(TransactionsTopic); err != nil {
+			return err
+		}
 	}
-	for _, broker := range f.Replicas[TransactionsTopic] {
+	for _, broker := range coordinators {
+		_, isShared := f.Shared[broker]
 		switch l := ListenersOf(f.Settings[broker]); {
 		case len(l.Advertised) == 0:
 			return fmt.Errorf("the listeners of broker %d are unknown: start it, and grant kcoord's account DescribeConfigs on the cluster", broker)
+		case !f.verifies(broker) && isShared:
+			return fmt.Errorf("broker %d still has the port of the listener %s, on which brokers verify transactions: %s", broker, l.InterBroker, moveAdvice)
 		case !f.verifies(broker):
-			return fmt.Errorf("broker %d does not advertise its sidecar on the listener %s, on which the other brokers verify transactions: run kcoord check", broker, l.InterBroker)
+			return fmt.Errorf("broker %d does not advertise its sidecar on the listener %s, on which brokers verify transactions: run kcoord check", broker, l.InterBroker)
+		case f.Old[broker] && !hasDataBrokers:
+			return fmt.Errorf("the sidecar of broker %d is too old to pass on the brokers' verification: upgrade it", broker)
 		}
 	}
 	return nil
+}
+
+// verifier returns a live broker that is known to verify transactions.
+func (f Facts) verifier() (broker int32, exists bool) {
+	for _, broker := range f.Live {
+		if f.Settings[broker][VerificationKey] == "true" {
+			return broker, true
+		}
+	}
+	return -1, false
 }
 
 // startDelay is how long a new sidecar may take to join its quorum and to identify its broker.

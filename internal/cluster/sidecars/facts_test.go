@@ -29,13 +29,15 @@ func TestFacts(t *testing.T) {
 		without      []int32
 		verification string
 	}{
-		"complete":                   {func(*Facts) {}, nil, ""},
-		"offsets on a data broker":   {func(f *Facts) { f.Replicas[OffsetsTopic] = []int32{1, 3} }, []int32{1}, ""},
-		"a replica that is down":     {func(f *Facts) { f.Replicas[TransactionsTopic] = []int32{3, 9} }, []int32{9}, "broker 9 has a replica"},
-		"no topic of transactions":   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
-		"unknown settings":           {func(f *Facts) { delete(f.Settings, 4); f.HidesSettings = true }, nil, "listeners of broker 4 are unknown"},
-		"a sidecar is not announced": {func(f *Facts) { f.Settings[4] = map[string]string{listenersKey: "CLIENT://k4:9092"} }, []int32{4}, "broker 4 has a replica"},
-		"the default host":           {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, nil, ""},
+		"complete":                                   {func(*Facts) {}, nil, ""},
+		"offsets on a data broker":                   {func(f *Facts) { f.Replicas[OffsetsTopic] = []int32{1, 3} }, []int32{1}, ""},
+		"a replica that is down":                     {func(f *Facts) { f.Replicas[TransactionsTopic] = []int32{3, 9} }, []int32{9}, "broker 9 has a replica"},
+		"no such topic, and sidecars on all brokers": {func(f *Facts) { delete(f.Replicas, TransactionsTopic); f.Live = f.Live[2:] }, nil, ""},
+		"an old sidecar beside data brokers":         {func(f *Facts) { f.Old = map[int32]bool{4: true} }, nil, ""},
+		"no topic of transactions":                   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
+		"unknown settings":                           {func(f *Facts) { delete(f.Settings, 4); f.HidesSettings = true }, nil, "listeners of broker 4 are unknown"},
+		"a sidecar is not announced":                 {func(f *Facts) { f.Settings[4] = map[string]string{listenersKey: "CLIENT://k4:9092"} }, []int32{4}, "broker 4 has a replica"},
+		"the default host":                           {func(f *Facts) { f.Settings[4][advertisedKey] = "CLIENT://:9192,INTERNAL://:9191" }, nil, ""},
 		"brokers bypass a sidecar": {func(f *Facts) {
 			f.Sidecars[3], f.Settings[3][advertisedKey] = []string{"k3:9192"}, "CLIENT://k3:9192,INTERNAL://k3:9091"
 		}, []int32{3}, "on the listener INTERNAL"},

@@ -24,6 +24,7 @@ type Node struct {
 	Addresses []string // the addresses of all its listeners
 	IsLost    bool     // clients cannot find this sidecar, for example because its broker sends them elsewhere
 	IsGone    bool     // the sidecar no longer answers the quorum's leader, so the other fields may be outdated
+	IsOld     bool     // see Facts.Old
 
 	Shared *SharedPorts // nil unless the sidecar takes over its broker's ports
 }
@@ -169,7 +170,7 @@ func (l *Layout) setFacts(f *Facts, hasDataBrokers bool) {
 // addSidecars adds the sidecars whose broker is known. It remembers the broker of each node in brokerOf, because a node that
 // restarts while its broker is down cannot name that broker.
 func (f *Facts) addSidecars(nodes []Node, brokerOf map[int32]int32) {
-	f.Sidecars, f.Shared, f.Gone = map[int32][]string{}, map[int32]SharedPorts{}, map[int32]bool{}
+	f.Sidecars, f.Shared, f.Gone, f.Old = map[int32][]string{}, map[int32]SharedPorts{}, map[int32]bool{}, map[int32]bool{}
 	for _, n := range nodes {
 		if n.Broker >= 0 {
 			brokerOf[n.ID] = n.Broker
@@ -179,7 +180,7 @@ func (f *Facts) addSidecars(nodes []Node, brokerOf map[int32]int32) {
 		if !isKnown || isSecond {
 			continue
 		}
-		f.Sidecars[broker], f.Gone[broker] = n.Addresses, n.IsGone
+		f.Sidecars[broker], f.Gone[broker], f.Old[broker] = n.Addresses, n.IsGone, n.IsOld
 		delete(f.Shared, broker)
 		if n.Shared != nil {
 			f.Shared[broker] = *n.Shared

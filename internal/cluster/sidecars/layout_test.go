@@ -165,6 +165,52 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 	})
 }
 
+func TestTakeNeedsTheVerification(t *testing.T) {
+	const advice = "still has the port of the listener INTERNAL, on which brokers verify transactions: run kcoord init on its machine, and restart it"
+	for name, c := range map[string]struct {
+		taken, verifying []int32
+		change           func(*Facts)
+		want             string
+	}{
+		"all listeners":             {taken: []int32{1, 2}, verifying: []int32{1, 2}, want: "true <nil>"},
+		"no broker verifies":        {want: "false <nil>"},
+		"halfway":                   {taken: []int32{1}, want: "false <nil>"},
+		"one broker verifies":       {verifying: []int32{2}, want: "false broker 2 would refuse the records of kcoord's transactions, because broker 1 " + advice},
+		"halfway, and one verifies": {taken: []int32{1}, verifying: []int32{1}, want: "broker 2 " + advice},
+		"an unmoved broker": {
+			taken: []int32{1, 2}, change: func(f *Facts) { f.Settings[2][listenersKey] = "CLIENT://:9093,INTERNAL://:9091" },
+			want: "false broker 2 has not moved to loopback, so clients can bypass kcoord: run kcoord init on its machine, and restart it",
+		},
+		"an old sidecar": {taken: []int32{1, 2}, verifying: []int32{1}, change: func(f *Facts) { f.Old[2] = true }, want: "the sidecar of broker 2 is too old"},
+		"a failed read": {
+			taken: []int32{1, 2}, verifying: []int32{1}, change: func(f *Facts) { f.Err, f.IsStale = errors.New("timeout"), true }, want: "are unknown: timeout",
+		},
+		"a replica without a sidecar": {
+			taken: []int32{1, 2}, verifying: []int32{1}, change: func(f *Facts) { f.Live, f.Replicas[TransactionsTopic] = []int32{1, 2, 3}, []int32{1, 3} },
+			want: "broker 3 has a replica of __transaction_state, but no sidecar",
+		},
+		"another broker without a sidecar": {taken: []int32{1, 2}, verifying: []int32{1}, change: func(f *Facts) { f.Live = []int32{1, 2, 3} }, want: "true <nil>"},
+	} {
+		f := beside()
+		f.Replicas[TransactionsTopic] = f.Live
+		takeAll(&f, c.taken...)
+		for _, broker := range c.verifying {
+			f.Settings[broker][VerificationKey] = "true"
+		}
+		if c.change != nil {
+			c.change(&f)
+		}
+		l := &Layout{askSettings: newAskSettings(t.Context(), settingsFunc(func(broker int32) (map[string]string, error) { return f.Settings[broker], nil }))}
+		l.facts.Store(&f)
+		if got := fmt.Sprintln(l.CheckVerification()); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+	if _, err := new(Layout).CheckVerification(); err == nil {
+		t.Error("an id may be taken, although the brokers are unknown")
+	}
+}
+
 // settingsFunc is a cluster.Sender that answers only DescribeConfigs.
 type settingsFunc func(broker int32) (map[string]string, error)
 

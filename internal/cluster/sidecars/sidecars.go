@@ -5,6 +5,9 @@
 // advertise it on the inter-broker listener too. Otherwise that broker could become the coordinator itself. It would have only
 // the offsets that kcoord has copied to the brokers, and none of the transactions.
 //
+// That one condition lets the brokers keep verifying transactions. A sidecar may leave the inter-broker listener to its broker
+// only if every broker has a sidecar, and no broker verifies.
+//
 // A [Layout] follows a running cluster, and knows each broker's [State]. It checks the cluster before kcoord takes over a group
 // or transactional id. [Handover] decides when a sidecar gives up the leadership of its quorum, and [Isolation] decides when a
 // sidecar's broker must stop.

@@ -21,7 +21,7 @@ const (
 	Gone         State = "gone"         // the broker's sidecar no longer responds to the leader
 	Unmoved      State = "unmoved"      // the broker has kept the port that its sidecar should take
 	Unadvertised State = "unadvertised" // the broker does not advertise its sidecar to clients
-	Bypassed     State = "bypassed"     // brokers without a sidecar ask this broker, not its sidecar, to verify transactions
+	Bypassed     State = "bypassed"     // brokers ask this broker, not its sidecar, to verify transactions
 )
 
 // IsMissing reports whether a broker needs a working sidecar and lacks one, so that the operator has to act.
@@ -49,7 +49,8 @@ func (f Facts) States() map[int32]State {
 			states[broker] = without
 		}
 	}
-	if slices.Contains(slices.Collect(maps.Values(states)), NotNeeded) {
+	// If no sidecar has the inter-broker listener, the brokers may still verify because kcoord does not coordinate yet.
+	if _, isVerified := f.verifier(); without == NotNeeded && (isVerified || slices.Contains(slices.Collect(maps.Values(states)), NotNeeded)) {
 		for _, broker := range coordinators {
 			if states[broker] == Present && f.knowsListeners(broker) && !f.verifies(broker) {
 				states[broker] = Bypassed

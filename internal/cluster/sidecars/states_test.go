@@ -23,6 +23,15 @@ func beside() Facts {
 	return f
 }
 
+// takeAll gives the sidecars of some brokers the inter-broker listener too.
+func takeAll(f *Facts, brokers ...int32) {
+	for _, id := range brokers {
+		f.Sidecars[id] = append(f.Sidecars[id], fmt.Sprintf("k%d:9091", id))
+		f.Shared[id] = SharedPorts{Upstreams: []string{"127.0.0.1:19093", "127.0.0.1:19091"}}
+		f.Settings[id][listenersKey] += ",INTERNAL://127.0.0.1:19091"
+	}
+}
+
 func TestStates(t *testing.T) {
 	add := func(f *Facts) { f.Live = append(f.Live, 3) }
 	for name, c := range map[string]struct {
@@ -43,7 +52,10 @@ func TestStates(t *testing.T) {
 		"a machine has gone": {beside(), func(f *Facts) {
 			f.Live, f.Replicas[OffsetsTopic], f.Gone[2] = []int32{1}, []int32{1}, true
 		}, "map[1:present 2:gone] []"},
-		"the sidecars are starting": {beside(), func(f *Facts) { add(f); f.AwaitsSidecars = true }, "map[1:unknown 2:unknown 3:unknown] []"},
+		"brokers verify before the first take": {beside(), func(f *Facts) { f.Settings[1][VerificationKey] = "true" }, "map[1:present 2:present] []"},
+		"one sidecar has all listeners":        {beside(), func(f *Facts) { takeAll(f, 1) }, "map[1:present 2:present] []"},
+		"brokers verify too early":             {beside(), func(f *Facts) { takeAll(f, 1); f.Settings[1][VerificationKey] = "true" }, "map[1:present 2:bypassed] [2]"},
+		"the sidecars are starting":            {beside(), func(f *Facts) { add(f); f.AwaitsSidecars = true }, "map[1:unknown 2:unknown 3:unknown] []"},
 
 		"coordinator brokers":   {split(), func(*Facts) {}, "map[1:not-needed 2:not-needed 3:present 4:present] []"},
 		"unknown replicas":      {split(), func(f *Facts) { f.Err = fmt.Errorf("denied") }, "map[1:unknown 2:unknown 3:present 4:present] []"},

@@ -3,6 +3,7 @@ package sidecars
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -11,28 +12,35 @@ import (
 )
 
 // CheckVerification checks the cluster before kcoord takes over a transactional id. It returns true if the brokers' requests to
-// verify transactions reach kcoord. A result of false comes with an error in these cases: some brokers have no sidecar, a broker
-// does not answer, or clients may be able to bypass a sidecar that takes over its broker's ports.
+// verify transactions reach kcoord.
+//
+// False without an error means that kcoord can verify in the brokers' place, because all records pass through it. The caller must
+// then confirm that no broker verifies.
 func (l *Layout) CheckVerification() (isKcoords bool, err error) {
 	f := l.forTake()
 	if f == nil {
-		return false, nil
+		return false, errNoFacts
 	}
 	if err := f.checkSharedPorts(); err != nil {
 		return false, err
 	}
-	if err = f.CheckVerification(); err != nil && !l.hasDataBrokers.Load() && len(f.Unanswered) == 0 {
-		return false, nil
+	if err = f.CheckVerification(); err == nil || l.hasDataBrokers.Load() || len(f.Unanswered) > 0 {
+		return err == nil, err
 	}
-	return err == nil, err
+	if broker, exists := f.verifier(); exists {
+		return false, fmt.Errorf("broker %d would refuse the records of kcoord's transactions, because %w", broker, err)
+	}
+	return false, nil
 }
+
+var errNoFacts = errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
 
 // CheckOffsetsReplicas checks the cluster before kcoord takes over a group. It fails if the brokers could direct the group's
 // clients to a coordinator that bypasses kcoord.
 func (l *Layout) CheckOffsetsReplicas() error {
 	f := l.forTake()
 	if f == nil {
-		return errors.New("kcoord does not know the cluster's brokers yet: repeat the command")
+		return errNoFacts
 	}
 	return f.CheckGroups()
 }

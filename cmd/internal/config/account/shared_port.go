@@ -36,6 +36,13 @@ func (p *SharedPort) Moved() (localuser.Socket, bool) {
 	return s, exists && s.BelongsTo(p.user) == nil
 }
 
+// BrokerHasPort reports whether the broker still listens on the clients' port. It opens no connection.
+func (p *SharedPort) BrokerHasPort() bool {
+	_, hasMoved := p.Moved()
+	front, exists := localuser.ListeningAt(p.l.Listen)
+	return !hasMoved && exists && front.BelongsTo(p.user) == nil
+}
+
 // Finding tells where the broker listens. With HasMoved, it listens at the address to which kcoord forwards clients. With
 // BrokerHasPort, it still listens on the clients' port, which kcoord is to take over. Both are false while the broker is down.
 type Finding struct {

@@ -36,6 +36,8 @@ type View struct {
 	// HasDataBrokers means that some brokers have no sidecar. Clients then send requests for the coordinator to any of the
 	// sidecars, and not only to the leader.
 	HasDataBrokers bool
+	// Skipped is the name of a listener that is not tested, or empty.
+	Skipped string
 }
 
 func (v View) leads() bool { return v.Node == v.Leader }

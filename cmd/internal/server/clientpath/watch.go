@@ -157,7 +157,9 @@ func tryAll(ctx context.Context, entrances []*entrance, v View, learns bool) []s
 	steps := make([][]step, len(entrances))
 	var running sync.WaitGroup
 	for i, e := range entrances {
-		running.Go(func() { steps[i] = e.try(ctx, v, learns) })
+		if v.Skipped == "" || e.Name != v.Skipped {
+			running.Go(func() { steps[i] = e.try(ctx, v, learns) })
+		}
 	}
 	running.Wait()
 	return slices.Concat(steps...)
