@@ -31,11 +31,11 @@ func (c *conn) ConnectToBroker() error {
 	if lost != nil && !c.mayReplaceBroker() {
 		return nil
 	}
-	if lost == nil && !c.srv.sockets.take() {
+	if lost == nil && !c.isSpare && !c.srv.sockets.take() && !c.moveToSpare() {
 		return errSockets
 	}
 	defer func() {
-		if c.broker == nil {
+		if c.broker == nil && !c.isSpare {
 			c.srv.sockets.give()
 		}
 	}()
@@ -84,7 +84,7 @@ func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 // reveals its identity only after the login.
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
-	if c.software.Name != upstream.SoftwareName { // other sidecars skip the dial queue, so that their transaction markers do not wait behind clients
+	if c.software.Name != upstream.SoftwareName && !c.claimsToBeBroker() { // transaction markers and replication must not wait behind clients
 		leave, err := c.port.dials.enter(c.srv.stop, c.done)
 		if err != nil {
 			return nil, g, err

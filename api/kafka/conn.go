@@ -65,6 +65,9 @@ type conn struct {
 	keepAliveTimer atomic.Pointer[time.Timer]
 	keptAliveAt    time.Time // when keepAlive last ran, or else the time of the first dial; keepAliveIsDue guards it like a lock
 
+	isSpare        bool        // the connection is beyond the limits for clients (see takeSpare); used by the reader
+	isProvenBroker atomic.Bool // see checkIsBroker
+
 	workarounds workarounds.Conn
 	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, because the client seemed to hang; see wake
 
@@ -182,7 +185,7 @@ func (c *conn) readError(err error, size int) error {
 		return cause
 	}
 	if errors.Is(err, proxy.ErrBroker) || errors.Is(err, wire.ErrMismatch) || errors.Is(err, errSockets) || errors.Is(err, errOtherSession) || errors.Is(err, errNotRelayed) ||
-		errors.Is(err, errMoved) {
+		errors.Is(err, errMoved) || errors.Is(err, errLimit) {
 		return err
 	}
 	return errors.Join(errClientGone, err)
@@ -253,7 +256,7 @@ func (c *conn) own(a *call.API, h *wire.Header, n int) error {
 // handle runs the handler of a call. Its request has n bytes.
 func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements int) error {
 	a := k.API
-	release, err := c.srv.memory.reserve(c.Context(), elements)
+	release, err := c.reserveMemory(elements)
 	if release != nil {
 		defer release()
 	}

@@ -89,7 +89,7 @@ func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 	if a.Handle != nil || a.Key == kmsg.Produce {
 		elements, isValid = wire.Validate(h.Key, h.Version, h.Version >= a.Flexible, body)
 	}
-	release, err := c.srv.memory.reserve(c.Context(), elements)
+	release, err := c.reserveMemory(elements)
 	if err != nil {
 		return err
 	}

@@ -101,6 +101,6 @@ func (c *conn) gatherValid(a *call.API, h *wire.Header, n int) (body []byte, rel
 	if !ok {
 		return nil, nil, wire.ErrMalformed
 	}
-	release, err = c.srv.memory.reserve(c.Context(), elements)
+	release, err = c.reserveMemory(elements)
 	return b[h.Size:], release, err
 }

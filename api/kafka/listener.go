@@ -27,6 +27,8 @@ type Listener struct {
 	// strict as the broker's. The sidecar leaves the port free while the broker is down, because the broker may need it at its
 	// next start.
 	MayTakePort func() bool
+	// IsForReplication reports whether the brokers reach each other on this listener. It is nil unless kcoord is a sidecar.
+	IsForReplication func() bool
 
 	TLS       *ssl.Stores // nil: connections are not encrypted
 	SASL      bool        // clients must authenticate with SASL

@@ -17,6 +17,9 @@ func (c *conn) request(n int) (err error) {
 	if err := c.header(&h, n); err != nil {
 		return err
 	}
+	if err := c.checkSpare(&h); err != nil {
+		return err
+	}
 	key := kmsg.Key(h.Key)
 	if c.isWoken.Load() && !c.isSilent(&h, n) { // conn.wake has closed the sending half of the socket, so no response can be sent; the client will retry
 		return errWake

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,6 +58,8 @@ type Options struct {
 	Limits // the limits at the start; Server.Limit changes them later
 	// MaxSockets limits the sockets of clients and of their connections to brokers. 0: no limit.
 	MaxSockets int
+	// SpareConnections is how many connections of brokers a sidecar accepts beyond all limits for clients. Each has two sockets.
+	SpareConnections int
 
 	Log     zerolog.Logger
 	Metrics prometheus.Registerer // nil: no metrics
@@ -66,22 +69,23 @@ type Options struct {
 
 // Server accepts connections and speaks Kafka's protocol.
 type Server struct {
-	o          Options
-	singleRole Role       // unused in a quorum
-	apis       []call.API // sorted by key
-	table      map[kmsg.Key]*call.API
-	shared     call.Server
-	m          *metrics
-	ctx        context.Context // ends when Shutdown stops waiting
-	cancel     context.CancelFunc
-	closedLog  logLimit      // limits the log lines about closed connections
-	accepted   atomic.Uint64 // number of connections so far
-	sockets    openSockets
-	memory     memory
-	stacks     stacks.Pool
-	produce    *proxy.ProduceChecker
-	limits     atomic.Pointer[Limits]
-	sweeps     *time.Ticker // Limit sets its interval
+	o             Options
+	singleRole    Role       // unused in a quorum
+	apis          []call.API // sorted by key
+	table         map[kmsg.Key]*call.API
+	shared        call.Server
+	m             *metrics
+	ctx           context.Context // ends when Shutdown stops waiting
+	cancel        context.CancelFunc
+	closedLog     logLimit      // limits the log lines about closed connections
+	accepted      atomic.Uint64 // number of connections so far
+	sockets       openSockets
+	memory        memory
+	brokersMemory memory
+	stacks        stacks.Pool
+	produce       *proxy.ProduceChecker
+	limits        atomic.Pointer[Limits]
+	sweeps        *time.Ticker // Limit sets its interval
 
 	workarounds *workarounds.Server
 	isGateway   atomic.Bool // set by Serve
@@ -100,6 +104,7 @@ type Server struct {
 	limited     int // the number of connections that count against the limits
 	perIP       map[string]int
 	perListener map[*Listener]int
+	spare       []*conn // the connections beyond the limits, oldest first; see takeSpare
 	draining    bool
 	running     sync.WaitGroup // connections, listeners of brokers, and sweep
 	stop        chan struct{}  // closed when the server begins to drain
@@ -121,7 +126,7 @@ func New(o Options) *Server {
 		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
 		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{}, perListener: map[*Listener]int{},
 		shared:     call.Server{Topics: o.Upstream.Topics(), GroupSettings: o.Upstream.GroupSettings(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
-		singleRole: Role{Node: o.Node}, memory: newMemory(), translator: legacy.NewTranslator(),
+		singleRole: Role{Node: o.Node}, memory: newMemory(), brokersMemory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
 			Transactions: o.Node, Topics: o.Upstream.Topics(), OffsetsPartitions: o.OffsetsPartitions, Embedded: o.Embedded,
 			ErrorCode: call.Code, ProduceCode: func(version, code int16) int16 { return call.TxnCodeFor(kmsg.Produce, version, code) },
@@ -236,7 +241,7 @@ func (s *Server) admit(c *conn) error {
 		return errLimit
 	}
 	if c.origin == nil { // a relayed connection does not count: the follower has its socket, and has applied the limits
-		if err := s.takeSocket(c); err != nil {
+		if err := s.takeSocket(c); err != nil && !s.takeSpare(c) {
 			return err
 		}
 	}
@@ -286,7 +291,10 @@ func (s *Server) removeConn(c *conn, err error) {
 	defer s.running.Done()
 	s.mu.Lock()
 	delete(s.conns, c)
-	if c.origin == nil {
+	if c.isSpare {
+		s.m.open.Dec()
+		s.spare = slices.DeleteFunc(s.spare, func(other *conn) bool { return other == c })
+	} else if c.origin == nil {
 		s.giveSockets(c)
 	}
 	s.mu.Unlock()
@@ -346,9 +354,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		l.Close()
 	}
 	s.mu.Unlock()
-	for _, c := range s.connections() {
-		c.drain()
-	}
+	s.drainInOrder(ctx.Done())
 	stopped := make(chan struct{})
 	go func() {
 		s.running.Wait()

@@ -32,6 +32,9 @@ type clientListener struct {
 func (s *server) openClientListener(c config.Listener) (err error) {
 	l := &clientListener{config: c}
 	l.Listener = kafka.Listener{Name: c.Name, SASL: c.Protocol.HasSASL(), Authorize: s.config.Authorize, AuthorizeIfNeeded: s.config.AuthorizesIfNeeded(), Dial: l.dial}
+	if s.isSidecar() {
+		l.IsForReplication = func() bool { return l.Name == s.replicationName() }
+	}
 	s.clientListeners = append(s.clientListeners, l)
 	setting := "--listen"
 	if !s.config.IsDefault("listeners") {

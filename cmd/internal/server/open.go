@@ -223,6 +223,7 @@ func (s *server) newKafka() *kafka.Server {
 	}
 	if s.isSidecar() {
 		o.Layout = &s.layout
+		o.MaxSockets, o.SpareConnections = s.fileLimits.shareWithBrokers()
 	}
 	if s.quorum != nil {
 		o.Quorum, o.Versions = s.quorum, s.quorum

@@ -32,3 +32,19 @@ func divideFileLimit(limit int) fileLimits {
 	pipes := min(clients/filesPerPipe, splice.MaxPipes)
 	return fileLimits{sockets: clients - 2*pipes, pipes: pipes, tables: reserved / 2, admin: reserved / 4, http: reserved / 8}
 }
+
+// A sidecar keeps one spare connection for brokers for every socketsPerSpare sockets, and at most maxSpare. A broker opens about
+// ten connections to each other broker.
+const (
+	socketsPerSpare = 32
+	maxSpare        = 2048
+)
+
+// shareWithBrokers divides the sockets of a sidecar between its clients and the other brokers.
+func (l fileLimits) shareWithBrokers() (clientSockets, spareConnections int) {
+	if l.sockets == 0 {
+		return 0, maxSpare
+	}
+	spare := min(l.sockets/socketsPerSpare, maxSpare)
+	return l.sockets - 2*spare, spare
+}
