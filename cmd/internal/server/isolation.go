@@ -37,7 +37,7 @@ func (s *server) watchIsolation() {
 // standing finds out whether the quorum works without this node. If this node has no leader, it asks the other sidecars whether
 // they have one. It uses their client ports, because the quorum ports may be the problem.
 func (q *quorumNode) standing(ctx context.Context) sidecars.Standing {
-	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.clientListeners) { // if the broker still holds all client ports, clients bypass this sidecar, so its isolation does no harm
+	if q.roles.hasLeader() || len(q.s.portsAtBroker()) == len(q.s.activeListeners()) { // if the broker still holds all client ports, clients bypass this sidecar, so its isolation does no harm
 		return sidecars.Connected
 	}
 	status := q.replica.Status()
