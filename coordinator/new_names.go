@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 
@@ -22,13 +23,24 @@ func (n *Node) openNewNames() (err error) {
 		return err
 	}
 	n.LeaveToBroker(n.o.BrokerGroups, n.o.BrokerTxns)
-	if !n.o.BeginsAtBroker {
+	if !n.o.BeginsAtBroker || n.newNames.WasStored {
 		return nil
 	}
-	if isNew, err := upgrade.IsNew(n.o.Backend); err != nil || !isNew {
+	if isNew, err := hasNeverCoordinated(n.o); err != nil || !isNew {
 		return err
 	}
 	return n.newNames.Store(n.ctx, true, entity.Group, entity.Txn)
+}
+
+func hasNeverCoordinated(o Options) (bool, error) {
+	if !o.WasWatchOnly {
+		return upgrade.IsNew(o.Backend)
+	}
+	err := checkNoNames(o)
+	if errors.Is(err, ownership.ErrOwnsNames) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // LeaveToBroker changes Options.BrokerGroups and BrokerTxns. Groups and transactional ids that are in use keep their owner.

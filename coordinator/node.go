@@ -88,6 +88,9 @@ type Options struct {
 	BrokerGroups, BrokerTxns *regexp.Regexp
 	// BeginsAtBroker makes a new log leave all new groups and transactional ids to the broker, until MoveNewNames changes that.
 	BeginsAtBroker bool
+	// WasWatchOnly means that the log may come from a node with WatchOnly. For BeginsAtBroker, such a log counts as new while it
+	// has no group or transactional id.
+	WasWatchOnly bool
 	// CheckVerification reports whether the brokers ask kcoord to verify transactional writes. It returns an error if the
 	// cluster's set-up requires that, but the brokers cannot do it. It may be nil.
 	CheckVerification func() (isKcoords bool, err error)

@@ -399,21 +399,24 @@ type NodeCondition struct {
 	PortsAtBroker []string `protobuf:"bytes,14,rep,name=ports_at_broker,json=portsAtBroker,proto3" json:"ports_at_broker,omitempty"`
 	// The state of each broker's sidecar, by the broker's id. Only on a sidecar. These states need no action:
 	//   present       the broker has a sidecar
-	//   not-needed    it is a data broker beside coordinator brokers
+	//   not-needed    it has no replica of the internal topics, and needs no sidecar
 	//   unknown       the node cannot tell
 	// In the others, the sidecar is missing:
 	//   absent        no node has named the broker
 	//   gone          its node no longer responds to the leader
 	//   unmoved       it has kept the port that its sidecar should take
 	//   unadvertised  it sends its clients elsewhere
-	//   bypassed      the data brokers reach this coordinator broker without its sidecar
+	//   bypassed      its sidecar lacks the listener on which brokers verify transactions
 	Sidecars map[int32]string `protobuf:"bytes,15,rep,name=sidecars,proto3" json:"sidecars,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// With sidecar.takes.port: a problem of the node's ports that only the operator can correct. It is also the "problem".
 	Mistake string `protobuf:"bytes,16,opt,name=mistake,proto3" json:"mistake,omitempty"`
 	// The listeners for clients that the node's broker has, but its sidecar does not serve.
 	UnservedListeners []string `protobuf:"bytes,17,rep,name=unserved_listeners,json=unservedListeners,proto3" json:"unserved_listeners,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// With sidecar.takes.port: the address of the listener for replication, if the broker still has that port while kcoord
+	// has the others. It is not in "ports_at_broker".
+	ReplicationPortAtBroker string `protobuf:"bytes,18,opt,name=replication_port_at_broker,json=replicationPortAtBroker,proto3" json:"replication_port_at_broker,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *NodeCondition) Reset() {
@@ -563,6 +566,13 @@ func (x *NodeCondition) GetUnservedListeners() []string {
 		return x.UnservedListeners
 	}
 	return nil
+}
+
+func (x *NodeCondition) GetReplicationPortAtBroker() string {
+	if x != nil {
+		return x.ReplicationPortAtBroker
+	}
+	return ""
 }
 
 type PathFault struct {
@@ -3780,7 +3790,7 @@ const file_admin_proto_rawDesc = "" +
 	"\funreplicated\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\funreplicated\x12>\n" +
 	"\n" +
 	"at_min_isr\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\batMinIsr\x12H\n" +
-	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\x86\x06\n" +
+	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\xc3\x06\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +
@@ -3801,7 +3811,8 @@ const file_admin_proto_rawDesc = "" +
 	"\x0fports_at_broker\x18\x0e \x03(\tR\rportsAtBroker\x12H\n" +
 	"\bsidecars\x18\x0f \x03(\v2,.kcoord.admin.v1.NodeCondition.SidecarsEntryR\bsidecars\x12\x18\n" +
 	"\amistake\x18\x10 \x01(\tR\amistake\x12-\n" +
-	"\x12unserved_listeners\x18\x11 \x03(\tR\x11unservedListeners\x1a;\n" +
+	"\x12unserved_listeners\x18\x11 \x03(\tR\x11unservedListeners\x12;\n" +
+	"\x1areplication_port_at_broker\x18\x12 \x01(\tR\x17replicationPortAtBroker\x1a;\n" +
 	"\rSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +

@@ -36,6 +36,12 @@ func RememberWatchOnly(folder string, is bool) error {
 	return nil
 }
 
+// WasWatchOnly reports whether the folder was last used in watch-only mode. It can stay true for the folder of a quorum's node.
+func WasWatchOnly(folder string) bool {
+	_, err := os.Stat(filepath.Join(folder, watchFile))
+	return err == nil
+}
+
 // Reshard changes the numbers of shards in a folder that was used only in watch-only mode. That mode works with any numbers, but
 // a coordinator needs the same numbers as the brokers. Reshard does not change other folders; ClaimShards checks those. After a
 // crash, the next call completes the work, even if it asks for different numbers.
@@ -55,7 +61,7 @@ func Reshard(folder string, shards, txnShards int, o pebblelog.Options) (err err
 		return unreadable
 	}
 	isDone := old == shards && oldTxn == txnShards && unfinished == 0
-	if _, err := os.Stat(filepath.Join(folder, watchFile)); err != nil || !IsUsed(folder) || old <= 0 || isDone {
+	if !WasWatchOnly(folder) || !IsUsed(folder) || old <= 0 || isDone {
 		return nil
 	}
 	used := max(old, shards, unfinished)

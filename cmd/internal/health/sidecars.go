@@ -19,17 +19,25 @@ func BrokersIn(state sidecars.State, c *adminpb.NodeCondition) (brokers []int32)
 	return brokers
 }
 
-// MissingSidecars returns one sentence, without a period, for each reason why brokers lack their sidecars. It skips the brokers
+// MissingSidecars returns a text, without its last period, for each reason why brokers lack their sidecars. It skips the brokers
 // whose sidecar has stopped responding, because the problems of the quorum already name them.
 func MissingSidecars(c *adminpb.NodeCondition) (all []string) {
+	absent := BrokersIn(sidecars.Absent, c)
+	if absent != nil {
+		text := "Clients can bypass kcoord at the brokers that have no sidecar: " + cli.FormatRanges(absent)
+		lacksReplica := func(broker int32) bool { return !slices.Contains(c.GetBrokersWithoutSidecar(), broker) }
+		if !slices.ContainsFunc(absent, lacksReplica) {
+			text += ". They need none once kcoord place-topics has moved their replicas of the internal topics"
+		}
+		all = append(all, text)
+	}
 	for _, missing := range []struct {
 		state sidecars.State
 		text  string
 	}{
-		{sidecars.Absent, "Clients can bypass kcoord at the brokers that have no sidecar: "},
 		{sidecars.Unmoved, "Clients can bypass kcoord at the brokers that have not moved to loopback: "},
 		{sidecars.Unadvertised, "Clients can bypass kcoord at the brokers that do not advertise their sidecars: "},
-		{sidecars.Bypassed, "The data brokers bypass the sidecars of these brokers when they verify transactions: "},
+		{sidecars.Bypassed, "Brokers verify transactions without kcoord, because these have no sidecar on the listener for replication: "},
 	} {
 		if brokers := BrokersIn(missing.state, c); brokers != nil {
 			all = append(all, missing.text+cli.FormatRanges(brokers))

@@ -43,12 +43,13 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
 		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.connectToCluster, c.BrokerGroups, c.BrokerTxns
-		o.BeginsAtBroker = c.TakesPort // clients can still reach the coordinators of the brokers that have not moved
+		o.BeginsAtBroker = c.TakesPort && !c.WatchesOnly // clients can still reach the coordinators of the brokers that have not moved
 	}
 	if s.isSidecar() {
 		o.CheckVerification, o.CheckOffsetsReplicas = s.layout.CheckVerification, s.layout.CheckOffsetsReplicas
 	}
 	if s.config.Data != "" {
+		o.WasWatchOnly = datafolder.WasWatchOnly(s.config.Data)
 		o.RestoredUntil = datafolder.RestoredUntil(s.config.Data)
 		o.RestoredIsLatest = datafolder.RestoredIsLatest(s.config.Data)
 	}

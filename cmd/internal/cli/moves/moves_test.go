@@ -29,6 +29,10 @@ type server struct {
 	hasBad        bool
 	brokerUnknown string
 	afterFirst    func(context.Context) error // may end ApplyMoves
+
+	newNames     *adminpb.NewNamesReport // the plan for new groups; nil as in release 0.8.0
+	txnsAtBroker bool
+	handOver     func(*server) error // runs when new groups get their owner
 }
 
 func (s *server) ListGroups(context.Context, *adminpb.ListGroupsRequest) (*adminpb.ListGroupsResponse, error) {
@@ -47,6 +51,11 @@ func (*server) ListMemberChecks(context.Context, *adminpb.ListMemberChecksReques
 }
 
 func (s *server) PlanMoves(req *adminpb.MovesRequest, out stream) error {
+	if req.GetNewGroups() && s.newNames == nil {
+		return nil
+	} else if req.GetNewGroups() {
+		return out.Send(&adminpb.MovesResponse{NewNames: s.newNames})
+	}
 	resp := &adminpb.MovesResponse{}
 	for _, name := range req.GetGroups() {
 		r := &adminpb.MoveReport{Name: name, Status: "planned", Detail: "no rebalance"}
@@ -58,7 +67,17 @@ func (s *server) PlanMoves(req *adminpb.MovesRequest, out stream) error {
 	return out.Send(resp)
 }
 
+func (s *server) DescribeNewNames(context.Context, *adminpb.DescribeNewNamesRequest) (*adminpb.DescribeNewNamesResponse, error) {
+	return &adminpb.DescribeNewNamesResponse{NewTxnsAtBroker: s.txnsAtBroker}, nil
+}
+
 func (s *server) ApplyMoves(req *adminpb.MovesRequest, out stream) error {
+	if req.GetNewGroups() {
+		if err := s.handOver(s); err != nil {
+			return err
+		}
+		return out.Send(&adminpb.MovesResponse{NewNames: &adminpb.NewNamesReport{Status: "moved"}})
+	}
 	for _, name := range req.GetGroups() {
 		steps := []*adminpb.MoveReport{{Name: name, Status: "running", Detail: "copying"}, {Name: name, Status: "moved", HeldMs: 7}}
 		if name == "bad\n" && !req.GetForce() {
@@ -153,6 +172,56 @@ func TestForcedTake(t *testing.T) {
 			if code, text := s.run(t.Context(), t, take.Run, ""); code != want {
 				t.Errorf("%+v: exit code %d, and this output:\n%s", take, code, text)
 			}
+		}
+	}
+}
+
+func TestTakeOfAllNames(t *testing.T) {
+	planned := &adminpb.NewNamesReport{Status: "planned"}
+	yes := cli.ChangeFlags{Yes: true}
+	succeed := func(*server) error { return nil }
+	for name, c := range map[string]struct {
+		server
+		change       cli.ChangeFlags
+		output, want string
+		code         int
+	}{
+		"no group": {
+			server: server{newNames: planned, handOver: succeed}, change: yes,
+			want: `^No existing group needs to move.\nNew groups will go to kcoord.\nNew groups now go to kcoord.\n$`,
+		},
+		"a group appears meanwhile": {
+			server: server{groups: 1, newNames: planned, handOver: func(s *server) error { s.groups++; return nil }}, change: yes,
+			want: `New groups now go to kcoord.\ng0: copying\ng0: moved.*\ng1: copying\ng1: moved.*\nMoved 2 groups to kcoord.\n$`,
+		},
+		"dry run":     {server: server{newNames: planned}, change: cli.ChangeFlags{DryRun: true}, want: `will go to kcoord.\nNothing was changed.\n$`},
+		"unconfirmed": {server: server{groups: 1, newNames: planned}, want: `To hand new groups to kcoord and move 1 group to kcoord, add --yes.\n$`},
+		"json": {
+			server: server{newNames: planned, handOver: succeed}, change: yes, output: "json",
+			want: `^\{"moves":\[\],"new_names":\{"status":"planned".*\n\{"moves":\[\],"new_names":\{"status":"moved".*\n$`,
+		},
+		"refused": {
+			server: server{newNames: &adminpb.NewNamesReport{Status: "refused", Detail: "no sidecar"}}, change: yes, code: 3,
+			want: `Refused for new groups: no sidecar.\nkcoord: cannot hand new groups to kcoord: no sidecar\n$`,
+		},
+		"setting": {
+			server: server{newNames: &adminpb.NewNamesReport{Status: "unchanged", HasBrokerPattern: true}}, change: yes,
+			want: `^kcoord: warning: new groups that match broker.groups still stay .*\nThere is nothing to move.\n$`,
+		},
+		"before the ids": {server: server{newNames: planned, txnsAtBroker: true}, want: `^kcoord: warning: .*first run kcoord txns take '\.\*'\n`},
+		"old leader":     {server: server{groups: 1}, change: yes, want: `^kcoord: warning: .*only the setting broker.groups (?s:.*)Moved 1 group`},
+		"failover": {
+			server: server{groups: 1, newNames: planned, handOver: func(*server) error { return status.Error(codes.Unavailable, "") }}, change: yes, code: 1,
+			want: `will go to kcoord.\nkcoord: kcoord stopped or lost its leader, so it is unknown who gets new groups: run the command again\n$`,
+		},
+		"the second list fails": {
+			server: server{groups: 1, newNames: planned, handOver: func(s *server) error { s.brokerUnknown = "no answer"; return nil }}, change: yes, code: 1,
+			want: `\nkcoord: new groups now go to kcoord, but no existing one was moved \(.*no answer\): run the command again\n$`,
+		},
+	} {
+		take := &Take{Flags: Flags{Patterns: []string{".*"}, ChangeFlags: c.change}}
+		if code, text := c.run(t.Context(), t, take.Run, c.output); code != c.code || !regexp.MustCompile(c.want).Match(text) {
+			t.Errorf("%s: exit code %d, and this output:\n%s", name, code, text)
 		}
 	}
 }

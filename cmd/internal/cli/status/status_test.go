@@ -103,6 +103,12 @@ func TestFailedCallIsNeverHealthy(t *testing.T) {
 	}
 }
 
+func TestStatusShowsWhoGetsNewNames(t *testing.T) {
+	r := healthyServer().with("DescribeNewNames", `new_groups_at_broker: true`).report(t)
+	expect(t, r, true, "3 at kcoord, 2 at the broker, which gets new ones")
+	expect(t, r, true, "0 at kcoord, 0 at the broker  ")
+}
+
 func TestLongAddressGetsItsOwnLine(t *testing.T) {
 	r := healthyServer().with("DescribeNode", `version: "1.0.0" advertised: "kafka1.eu-west.example.com:9193" condition {setup: "sidecar" node_id: 2}`).report(t)
 	want := "Set-up    kcoord 1.0.0, sidecar, node 2,\n          clients connect to kafka1.eu-west.example.com:9193\n"
@@ -120,7 +126,8 @@ func TestEachFaultShows(t *testing.T) {
 		{"DescribeNode", `condition {sidecars {key: 4 value: "absent"} sidecars {key: 3 value: "present"}}`, "that have no sidecar: 4."},
 		{"DescribeNode", `condition {sidecars {key: 4 value: "unmoved"} sidecars {key: 1 value: "not-needed"}}`, "no sidecar needed on 1"},
 		{"DescribeNode", `condition {sidecars {key: 4 value: "unadvertised"}}`, "their sidecars: 4."},
-		{"DescribeNode", `condition {sidecars {key: 4 value: "bypassed"}}`, "transactions: 4."},
+		{"DescribeNode", `condition {sidecars {key: 4 value: "bypassed"}}`, "for replication: 4."},
+		{"DescribeNode", `condition {sidecars {key: 4 value: "absent"} brokers_without_sidecar: 4}`, "no sidecar: 4. They need none once kcoord place-topics"},
 		{"DescribeNode", `condition {path_faults {text: "Clients fail"} check_command: "kcoord check -x"}`, "- Clients fail.\n    kcoord check -x\n"},
 		{"DescribeQuorum", `leading_ms: 5000 voters {node_id: 3 silent_ms: -1}`, "Node 3 does not respond"},
 		{"DescribeQuorum", `leader_id: -1`, "The quorum has no leader"},

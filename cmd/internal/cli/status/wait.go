@@ -45,7 +45,7 @@ func (*WaitCommand) Help() string {
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
-		"It ignores the problems of groups. It names the brokers that lack a sidecar. That is an error only if this sidecar's broker has taken its port back while kcoord coordinates."
+		"It ignores the problems of groups. It names the brokers that need a sidecar and lack one. That is an error only if this sidecar's broker has taken its port back while kcoord coordinates."
 }
 
 // Run prints each new reason to wait on stderr.
@@ -62,13 +62,22 @@ func (c *WaitCommand) Run(ctx context.Context) error {
 		return err
 	}
 	text, refusal := w.verdict(allowed)
-	if len(w.portsAtBroker) > 0 {
-		text += "\nThe broker still has the port " + table.Plain(strings.Join(w.portsAtBroker, " and ")) + ". kcoord takes it when the broker listens on loopback."
+	return cmp.Or(c.PrintNote(text+w.rollOutNotes()), refusal)
+}
+
+// rollOutNotes returns a line for each step of the roll-out that is still to come. Each begins with a line break.
+func (w *waiter) rollOutNotes() (text string) {
+	ports := w.condition.GetPortsAtBroker()
+	if port := w.condition.GetReplicationPortAtBroker(); port != "" {
+		ports = append(slices.Clone(ports), port)
 	}
-	for _, missing := range w.missingSidecars {
+	if len(ports) > 0 {
+		text += "\nThe broker still has the port " + table.Plain(strings.Join(ports, " and ")) + ". kcoord takes it when the broker listens on loopback."
+	}
+	for _, missing := range health.MissingSidecars(w.condition) {
 		text += "\n" + missing + "."
 	}
-	return cmp.Or(c.PrintNote(text), refusal)
+	return text
 }
 
 // waiter is one run of kcoord wait.
@@ -82,8 +91,7 @@ type waiter struct {
 	partitions, voters int
 	committed          int64 // the quorum's high watermark
 	risks              *adminpb.RestartRisks
-	portsAtBroker      []string
-	missingSidecars    []string
+	condition          *adminpb.NodeCondition
 }
 
 func (w *waiter) run(ctx context.Context, timeout time.Duration) error {
@@ -151,7 +159,7 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 		return "", err
 	}
 	c := node.GetCondition()
-	w.portsAtBroker, w.missingSidecars = c.GetPortsAtBroker(), health.MissingSidecars(c)
+	w.condition = c
 	if mistake := c.GetMistake(); mistake != "" {
 		return "", usererror.Errorf("%s", table.Plain(mistake))
 	}
@@ -193,14 +201,15 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 }
 
 // checkOwnsNothing fails if clients connect directly to the broker, although kcoord still coordinates groups or transactional
-// ids. That can happen if a tool restores the old server.properties, so that the broker takes its client port back. The error
+// ids. That happens if the broker has moved back from loopback too early, and so has its client port again. The error
 // stops the rolling restart, which would send kcoord's clients to the brokers' own coordinators.
 func (w *waiter) checkOwnsNothing(ctx context.Context, api cli.API) error {
-	if len(w.portsAtBroker) == 0 {
+	ports := w.condition.GetPortsAtBroker()
+	if len(ports) == 0 {
 		return nil
 	}
 	refusal := usererror.Errorf("the broker has the port %s, so clients bypass kcoord, although it still owns groups or transactional ids: "+
-		"move the broker to loopback, or give back all groups and transactional ids", table.Plain(w.portsAtBroker[0]))
+		"run kcoord init and restart the broker, or give back all groups and transactional ids", table.Plain(ports[0]))
 	groups, err := api.ListGroups(ctx, &adminpb.ListGroupsRequest{Paged: true})
 	if len(groups.GetGroups()) > 0 || groups.GetNextPage() != 0 {
 		return refusal

@@ -95,6 +95,18 @@ func TestWaitAcceptsAnUnmovedBrokerOnlyIfKcoordOwnsNothing(t *testing.T) {
 	}
 }
 
+func TestWaitOnlyNamesThePortForReplication(t *testing.T) {
+	node := `condition {replication_port_at_broker: "k1:9091"} replicas {restart_risks {}}`
+	s := recoveredServer().with("DescribeNode", node).with("ListGroups", `groups {}`)
+	if got := s.wait(t); got != "<nil> after 5s" {
+		t.Error(got)
+	}
+	w := waiter{condition: &adminpb.NodeCondition{ReplicationPortAtBroker: "k1:9091"}}
+	if got := w.rollOutNotes(); !strings.HasPrefix(got, "\nThe broker still has the port k1:9091.") {
+		t.Error(got)
+	}
+}
+
 func TestWaitEnds(t *testing.T) {
 	var busy []string
 	for end := range 60 {

@@ -28,6 +28,9 @@ const toBroker, toKcoord = "broker", "kcoord"
 // NewNames decides which new groups and transactional ids stay with the broker. A name stays there if the stored choice for its
 // kind says so, or if it matches a pattern from the settings. NewNames is safe for concurrent use.
 type NewNames struct {
+	// WasStored is true if OpenNewNames has found a choice.
+	WasStored bool
+
 	backend  storage.Backend
 	storing  sync.Mutex
 	atBroker [2]atomic.Bool                   // by kind: the stored choice
@@ -41,18 +44,20 @@ func OpenNewNames(b storage.Backend) (*NewNames, error) {
 		return nil, err
 	}
 	n := &NewNames{backend: b}
-	return n, log.Read(0, func(_ storage.Offset, r storage.Record) error {
+	err = log.Read(0, func(_ storage.Offset, r storage.Record) error {
 		for kind, key := range choiceKeys {
 			switch value := string(r.Value); {
 			case key != string(r.Key):
 			case value == toBroker, value == toKcoord:
 				n.atBroker[kind].Store(value == toBroker)
+				n.WasStored = true
 			default:
 				return fmt.Errorf("%s has the unknown value %q: start the release of kcoord that wrote it, or a newer one", key, value)
 			}
 		}
 		return nil
 	})
+	return n, err
 }
 
 // Store changes the choice for some kinds in one step. The choice applies once it is durable.
