@@ -81,11 +81,16 @@ func (b *bench) startGateway(name, executable string, kafka *rig.Broker, l *rig.
 
 // encrypt returns a function that adds TLS to a connection.
 func (b *bench) encrypt() func(*rawclient.Conn) *rawclient.Conn {
+	config := b.tlsConfig()
+	return func(conn *rawclient.Conn) *rawclient.Conn { return rawclient.New(tls.Client(conn.Conn, config)) }
+}
+
+func (b *bench) tlsConfig() *tls.Config {
 	authority, err := os.ReadFile(rig.SecuredFile("ca.crt"))
 	b.check(err)
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1"}
 	config.RootCAs.AppendCertsFromPEM(authority)
-	return func(conn *rawclient.Conn) *rawclient.Conn { return rawclient.New(tls.Client(conn.Conn, config)) }
+	return config
 }
 
 // recordLoads returns the Fetch and the Produce of batches with a number of records.
@@ -152,9 +157,19 @@ func newBatchAt(count int, at time.Time) []byte {
 }
 
 func producer(conn *rawclient.Conn, topic string, batch []byte) operation {
+	return producerTo(conn, topic, 0, leaderOnly, batch)
+}
+
+// These are values of acks.
+const (
+	leaderOnly  = 1
+	allReplicas = -1
+)
+
+func producerTo(conn *rawclient.Conn, topic string, partition int32, acks int16, batch []byte) operation {
 	req := &kmsg.ProduceRequest{
-		Version: 12, Acks: 1, TimeoutMillis: 30_000,
-		Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}},
+		Version: 12, Acks: acks, TimeoutMillis: 30_000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}},
 	}
 	return func() error {
 		return send(conn, req, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })

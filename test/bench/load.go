@@ -174,10 +174,10 @@ func (b *bench) checkServer(s *server, err error) {
 
 // sample is the result of one turn.
 type sample struct {
-	count float64 // operations
-	rate  float64 // operations per second
-	cpu   float64 // µs for one operation
-	p99   float64 // ms
+	count       float64 // operations
+	rate        float64 // operations per second
+	cpu         float64 // µs for one operation
+	median, p99 float64 // ms
 }
 
 func (b *bench) takeTurn(s *server, clients []operation) sample {
@@ -198,10 +198,11 @@ func (b *bench) measureAt(rate int, s *server, clients []operation, meanwhile fu
 	b.checkServer(s, err)
 	count := float64(len(latencies))
 	return sample{
-		count: count,
-		rate:  count / time.Since(began).Seconds(),
-		cpu:   (b.cpuTime(s) - cpu).Seconds() * 1e6 / count,
-		p99:   milliseconds(quantile.Of(latencies, 0.99)),
+		count:  count,
+		rate:   count / time.Since(began).Seconds(),
+		cpu:    (b.cpuTime(s) - cpu).Seconds() * 1e6 / count,
+		median: milliseconds(quantile.Of(latencies, 0.5)),
+		p99:    milliseconds(quantile.Of(latencies, 0.99)),
 	}
 }
 

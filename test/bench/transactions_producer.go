@@ -28,11 +28,12 @@ const (
 // txnProducer sends the requests of Java's transactional producer. The key of a record is the transactional id, and its value
 // begins with its number among the producer's records in the partition.
 type txnProducer struct {
-	conn       *rawclient.Conn
-	name       string
-	version    rig.TransactionVersion
-	partitions []int32
-	backoff    time.Duration // after CONCURRENT_TRANSACTIONS
+	coordinator *rawclient.Conn
+	leader      *rawclient.Conn // of both partitions
+	name        string
+	version     rig.TransactionVersion
+	partitions  []int32
+	backoff     time.Duration // after CONCURRENT_TRANSACTIONS
 
 	current   producerID
 	sequence  int32
@@ -47,16 +48,22 @@ type txnProducer struct {
 
 // newTxnProducer connects a producer, and gets its producer id.
 func (b *bench) newTxnProducer(s *server, name string, version rig.TransactionVersion, t kmsg.MetadataResponseTopic, partitions ...int32) *txnProducer {
-	p := &txnProducer{conn: b.connect(s), name: name, version: version, partitions: partitions, backoff: backoff}
-	// With this name, kcoord also guards against late requests.
-	greeting := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: rig.KafkaVersion}
-	b.checkServer(s, send(p.conn, greeting, func(r *kmsg.ApiVersionsResponse) int16 { return r.ErrorCode }))
-	resp, err := ask(p.conn, &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &name, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1},
+	conn := b.connectAsJava(s)
+	p := &txnProducer{coordinator: conn, leader: conn, name: name, version: version, partitions: partitions, backoff: backoff}
+	resp, err := ask(conn, &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &name, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1},
 		func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	b.checkServer(s, err)
 	p.current = producerID{resp.ProducerID, resp.ProducerEpoch}
 	p.prepareRequests(t)
 	return p
+}
+
+// connectAsJava sends the name of Java's client, with which kcoord also guards against late requests.
+func (b *bench) connectAsJava(s *server) *rawclient.Conn {
+	conn := b.connect(s)
+	greeting := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "apache-kafka-java", ClientSoftwareVersion: rig.KafkaVersion}
+	b.checkServer(s, send(conn, greeting, func(r *kmsg.ApiVersionsResponse) int16 { return r.ErrorCode }))
+	return conn
 }
 
 func (p *txnProducer) prepareRequests(t kmsg.MetadataResponseTopic) {
@@ -93,18 +100,18 @@ func (p *txnProducer) prepareRequests(t kmsg.MetadataResponseTopic) {
 // commit runs one transaction.
 func (p *txnProducer) commit() error {
 	if p.version == rig.V1 {
-		if err := p.send(p.add.once); err != nil {
+		if err := p.send(p.coordinator, p.add.once); err != nil {
 			return err
 		}
 	}
 	p.fillBatches()
-	if err := p.send(p.produce.once); err != nil {
+	if err := p.send(p.leader, p.produce.once); err != nil {
 		return err
 	}
 	p.sequence += txnBatchRecords
 	end := p.end.request.(*kmsg.EndTxnRequest)
 	end.ProducerID, end.ProducerEpoch = p.current.id, p.current.epoch
-	if err := p.send(p.end.once); err != nil {
+	if err := p.send(p.coordinator, p.end.once); err != nil {
 		return err
 	}
 	p.committed++
@@ -127,10 +134,10 @@ func (p *txnProducer) fillBatches() {
 }
 
 // send retries a request, with the producer's own backoff while its previous transaction is not complete.
-func (p *txnProducer) send(once func(*rawclient.Conn) error) error {
+func (p *txnProducer) send(conn *rawclient.Conn, once func(*rawclient.Conn) error) error {
 	return retry(func() error {
 		for began := time.Now(); ; time.Sleep(p.backoff) {
-			err := once(p.conn)
+			err := once(conn)
 			if !errors.Is(err, kerr.ConcurrentTransactions) || time.Since(began) > rawclient.ResponseTimeout {
 				return err
 			}
