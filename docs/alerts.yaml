@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: "Broker {{ $labels.broker }} has a replica of __consumer_offsets or __transaction_state, but no sidecar."
-          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord status` gives the reason, and `kcoord check` the remedy. See https://github.com/kcoord/kcoord/blob/main/docs/operate/coordinator-brokers.md
+          description: Such a broker can become the coordinator, with older offsets and without kcoord's transactions. `kcoord status` gives the reason, and `kcoord check` the remedy. See https://github.com/kcoord/kcoord/blob/main/docs/coordinator/sidecar.md#sidecars-on-new-brokers
 
       - alert: KcoordBrokerWithoutSidecar
         expr: kcoord_missing_sidecar{has_internal_replica="false", reason!="gone"} > 0

@@ -5,11 +5,10 @@ services:
   kafka:
     image: apache/kafka:4.4.0
     environment:
-      # A sidecar needs these two settings. The listener CLIENTS advertises kcoord's address.
-      KAFKA_ADVERTISED_LISTENERS: CLIENTS://127.0.0.1:9092,INTERNAL://kafka:29092
-      KAFKA_TRANSACTION_PARTITION_VERIFICATION_ENABLE: "false"
+      # The broker advertises kcoord's addresses. Over INTERNAL, it asks kcoord whether a write belongs to a transaction.
+      KAFKA_ADVERTISED_LISTENERS: &advertised CLIENTS://127.0.0.1:9092,INTERNAL://kcoord:9091
 
-      # The others are usual for a single broker.
+      # The other settings are usual for a single broker.
       KAFKA_NODE_ID: "1"
       KAFKA_PROCESS_ROLES: broker,controller
       KAFKA_LISTENERS: CLIENTS://kafka:19092,INTERNAL://kafka:29092,CONTROLLER://kafka:29093
@@ -33,8 +32,10 @@ services:
       - kafka # kcoord itself waits until the broker responds
     environment:
       KCOORD_UPSTREAM: kafka:19092
-      KCOORD_LISTEN: 0.0.0.0:9092
-      KCOORD_ADVERTISE: 127.0.0.1:9092
+      KCOORD_LISTENER_NAME_INTERNAL_UPSTREAM: kafka:29092
+      KCOORD_LISTENERS: CLIENTS://0.0.0.0:9092,INTERNAL://0.0.0.0:9091
+      KCOORD_ADVERTISED_LISTENERS: *advertised
+      KCOORD_LISTENER_SECURITY_PROTOCOL_MAP: CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT
       KCOORD_ADMIN: 127.0.0.1:9094 # only for commands inside the container
       KCOORD_DATA: /var/lib/kcoord
     ports:

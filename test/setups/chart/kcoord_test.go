@@ -131,7 +131,7 @@ func (p *pod) run(t *testing.T, c container, args ...string) string {
 // TestKcoordStarts checks the rendered settings as they are. Then it starts kcoord with loopback addresses instead of
 // the rendered ones, and without brokers or other nodes.
 func TestKcoordStarts(t *testing.T) {
-	for _, name := range []string{"sasl", "mtls", "everything", "sidecar.yaml", "coordinator-brokers.yaml"} {
+	for _, name := range []string{"sasl", "mtls", "everything", "sidecar.yaml"} {
 		t.Run(name, func(t *testing.T) {
 			var objects []rig.Manifest
 			if strings.HasSuffix(name, ".yaml") {
@@ -153,10 +153,8 @@ func TestKcoordStarts(t *testing.T) {
 			}
 			if protocol := map[string]string{"sasl": "SASL_SSL", "mtls": "SSL", "everything": "SASL_PLAINTEXT"}[name]; protocol != "" {
 				args = append(args, "--set=listeners="+protocol+"://127.0.0.1:0", "--set=gateway.listen=*=127.0.0.1:0")
-			} else if name == "coordinator-brokers.yaml" {
-				args = append(args, "--set=listeners=CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0", "--set=listener.name.internal.upstream="+freeport.Address())
 			} else {
-				args = append(args, "--listen=127.0.0.1:0")
+				args = append(args, "--set=listeners=CLIENT://127.0.0.1:0,INTERNAL://127.0.0.1:0", "--set=listener.name.internal.upstream="+freeport.Address())
 			}
 			kcoord := rig.Background(t, "kcoord", p.command(t, p.serve, args...))
 			rig.Retry(t, "the startup probe", func() error {

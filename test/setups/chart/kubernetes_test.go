@@ -15,7 +15,7 @@ func TestKubernetes(t *testing.T) {
 	for release := range releases {
 		t.Run("accepts "+release, func(t *testing.T) { expectValid(t, s, render(t, release)) })
 	}
-	for _, file := range []string{"sidecar.yaml", "coordinator-brokers.yaml", "maintenance.yaml", "empty-claim.yaml"} {
+	for _, file := range []string{"sidecar.yaml", "maintenance.yaml", "empty-claim.yaml"} {
 		t.Run("accepts "+file, func(t *testing.T) { expectValid(t, s, rig.ParseManifests(t, read(t, examples+file))) })
 	}
 	t.Run("refuses bad pods", func(t *testing.T) {
