@@ -26,6 +26,8 @@ import (
 type Listener struct {
 	Name, Protocol      string
 	Address, Advertised string
+
+	loopback string // see SharedPorts
 }
 
 // Brokers is a cluster of Apache Kafka. The ids begin at 1, and broker 1 is also the controller.
@@ -34,8 +36,8 @@ type Brokers []*Broker
 // NewBrokers returns brokers that are not started, so that the caller can change their fields. The settings may be nil.
 // Each broker has the listener PLAINTEXT for clients, and INTERNAL for the other brokers and the rig.
 //
-// The brokers do not verify the partitions of transactions, as kcoord requires. A Kafka that is a reference needs
-// transaction.partition.verification.enable=true.
+// The brokers do not verify the partitions of transactions, as a gateway requires. A layout whose sidecars serve the other brokers
+// turns the Verification on. A Kafka that is a reference needs it too.
 func NewBrokers(t T, count int, settings Settings) Brokers {
 	t.Helper()
 	createArchive(t)

@@ -63,13 +63,53 @@ func TestSidecar(t *testing.T) {
 		s := newSite(t, rig.NewSite(brokers, rig.Alone(rig.NewSidecar(b, nil))))
 		s.check()
 		s.startKcoord()
-		b.Settings[verification] = "false"
 		s.restart(b)
 		s.check()
 		s.moveInAndOut()
 	})
 }
 
+// The last broker has never run without its sidecar, so the controller's first requests to it pass through a sidecar that knows
+// no brokers. The first broker is the controller until it moves.
+func TestSidecarsTakeAllListeners(t *testing.T) {
+	withEachVersion(t, func(t *testing.T, version string) {
+		brokers := newBrokers(t, version, 3)
+		s := newSite(t, rig.NewSite(brokers, rig.SharedPorts(brokers, nil)))
+		brokers[0].Start()
+		brokers[1].Start()
+		s.startKcoord()
+		brokers[2].MoveToLoopback()
+		brokers[2].Start()
+		apps := startApps(t, s.Site, s.Bootstrap()...)
+		for _, b := range brokers[:2] {
+			s.awaitRefusal(b.String()+" has not moved", "txns", "take", copier, "--yes")
+			b.MoveToLoopback()
+			s.restart(b)
+			apps.advance()
+		}
+
+		s.admin("txns", "take", copier, "--yes")
+		apps.restartCopier()
+		s.awaitOwner("kcoord", "txns", copier)
+		s.admin("groups", "take", ".*", "--yes")
+		for _, n := range s.Kcoord.Nodes {
+			n.Stop()
+			n.Start()
+			n.AwaitReady()
+			apps.advance()
+		}
+		for _, b := range brokers { // one of them is the controller
+			s.restart(b)
+			apps.advance()
+		}
+		s.awaitOwner("kcoord", "groups", readers, copiers)
+		s.check()
+		apps.stopAndCheck()
+		s.checkNoRefusals()
+	})
+}
+
+// As in release 0.8.0, the sidecars serve only the clients' listener.
 func TestSidecarForEachBroker(t *testing.T) {
 	withEachVersion(t, func(t *testing.T, version string) {
 		brokers := newBrokers(t, version, 3)

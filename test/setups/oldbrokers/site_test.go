@@ -3,6 +3,7 @@
 package oldbrokers
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -75,6 +76,21 @@ func (s *site) admin(args ...string) (out string) {
 	return out
 }
 
+// awaitRefusal repeats an admin command until it fails with a text. The command must not succeed.
+func (s *site) awaitRefusal(text string, args ...string) {
+	s.t.Helper()
+	rig.Retry(s.t, "the refusal "+text, func() error {
+		out, err := s.Node().Admin(args...)
+		if err == nil {
+			s.t.Fatalf("%s has succeeded:\n%s", args, out)
+		}
+		if all := strings.Join(strings.Fields(fmt.Sprint(out, err)), " "); !strings.Contains(all, text) {
+			return errors.New(all)
+		}
+		return nil
+	})
+}
+
 func (s *site) awaitOwner(owner, kind string, names ...string) {
 	s.t.Helper()
 	rig.Retry(s.t, "the owner "+owner, func() error {
@@ -129,6 +145,10 @@ func (s *site) moveInAndOut(restarted ...*rig.Broker) {
 	s.awaitOwner("broker", "txns", copier, "newcomer")
 	s.awaitOwner("broker", "groups", readers, copiers)
 	apps.stopAndCheck()
+	s.checkNoRefusals()
+}
+
+func (s *site) checkNoRefusals() {
 	for _, n := range s.Kcoord.Nodes {
 		if strings.Contains(n.Log(), "kcoord does not serve") {
 			s.t.Errorf("%s has refused a request", n)
