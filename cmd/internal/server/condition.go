@@ -29,6 +29,9 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 			c.ProblemMs = time.Since(*since).Milliseconds()
 		}
 		c.PortsAtBroker = s.portsAtBroker()
+		if l := s.pendingListener(); l != nil && l.finding().BrokerHasPort {
+			c.ReplicationPortAtBroker = l.address()
+		}
 		if err := s.portMistake(); err != nil {
 			c.Mistake = err.Error()
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
@@ -229,7 +230,9 @@ func TestBrokerKeepsItsPortForReplication(t *testing.T) {
 		"listener.security.protocol.map=INTERNAL:PLAINTEXT listener.name.internal.upstream=%s", folder, m.port, between, behind))
 	m.connect(t, true)
 	eventually(t, func() error {
-		return expect("the log names the port", strings.Contains(n.logged(), "the broker still has the port "+between), true)
+		node, err := adminpb.NewNodeClient(n.conn).DescribeNode(t.Context(), &adminpb.DescribeNodeRequest{Condition: true})
+		c := node.GetCondition()
+		return errors.Join(err, expect("the port for replication", c.GetReplicationPortAtBroker(), between), expect("the other ports", len(c.GetPortsAtBroker()), 0))
 	})
 	eventually(t, func() error { return n.serves("/readyz", "ok\n") })
 

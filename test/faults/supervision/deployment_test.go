@@ -24,7 +24,7 @@ import (
 // partitions is the size of both internal topics. Each coordinator broker leads a third.
 const partitions = 6
 
-// deployment has the commands for the pods of coordinator-brokers.yaml. A supervisor runs them, and the rig runs only
+// deployment has the commands for the pods of sidecar.yaml. A supervisor runs them, and the rig runs only
 // the data broker.
 type deployment struct {
 	*rig.Site
@@ -43,7 +43,7 @@ type host struct {
 }
 
 func newDeployment(t *testing.T) *deployment {
-	s := &deployment{t: t, example: readExample(t, "coordinator-brokers.yaml")}
+	s := &deployment{t: t, example: readExample(t, "sidecar.yaml")}
 	sizes := rig.Settings{"offsets.topic.num.partitions": strconv.Itoa(partitions), "transaction.state.log.num.partitions": strconv.Itoa(partitions)}
 	brokers := rig.NewBrokers(t, 1+s.replicas, sizes)
 	s.Site = &rig.Site{Brokers: brokers, Data: brokers[:1], Coordinators: brokers[1:]}

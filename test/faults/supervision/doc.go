@@ -4,7 +4,7 @@
 //	go test ./test/faults/supervision                        the intervals in these files add up to at most 15 s
 //	go test -v -tags kafka,full ./test/faults/supervision    real brokers and sidecars; logs the pause after each fault
 //
-// The real processes are a data broker and three coordinator brokers, with the settings of coordinator-brokers.yaml. One
+// The real processes are a data broker and three coordinator brokers, with the settings of sidecar.yaml. One
 // sidecar crashes, hangs, cannot start, is cut off, and is stopped by an operator. It leads the quorum before each fault.
 //
 // One test gives each coordinator broker a real systemd. That is a user manager with its own units, cgroup, mounts and

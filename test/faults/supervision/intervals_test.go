@@ -35,39 +35,33 @@ func (p *probe) detection() time.Duration {
 
 // TestIntervalsOfProbes does not count on a restart of the sidecar, because the kubelet may back off for minutes.
 func TestIntervalsOfProbes(t *testing.T) {
-	for file, replicatesThroughSidecar := range map[string]bool{"coordinator-brokers.yaml": true, "sidecar.yaml": false} {
-		t.Run(file, func(t *testing.T) {
-			e := readExample(t, file)
-			sidecar, broker := e.sidecar.Liveness, e.broker.Liveness
-			if sidecar == nil || broker == nil || sidecar.Get.Path != "/livez" || broker.Get != sidecar.Get || e.broker.Startup != nil {
-				t.Fatal("both containers need a liveness probe of the sidecar's /livez, and the broker must have no startup probe")
-			}
-			drain, err := time.ParseDuration(cmp.Or(e.config["shutdown.timeout.ms"], "10000") + "ms")
-			if err != nil {
-				t.Fatal(err)
-			}
-			expectShortPause(t, "shuts down", drain+broker.detection())
-			untilStop := max(sidecar.detection()+e.graceAfter(sidecar), broker.detection())
-			expectShortPause(t, "hangs", untilStop)
-			if sidecar.detection()+sidecar.period() > broker.detection() {
-				t.Error("the broker's probe may fail first, and the kubelet would kill a hanging sidecar only after the broker has stopped")
-			}
-			if gone := max(untilStop, drain+broker.detection()) + e.graceAfter(broker); replicatesThroughSidecar && gone >= replicaLag {
-				t.Errorf("the broker may run for %s without its sidecar, and drop the other replicas after %s", gone, replicaLag)
-			}
-		})
+	e := readExample(t, "sidecar.yaml")
+	sidecar, broker := e.sidecar.Liveness, e.broker.Liveness
+	if sidecar == nil || broker == nil || sidecar.Get.Path != "/livez" || broker.Get != sidecar.Get || e.broker.Startup != nil {
+		t.Fatal("both containers need a liveness probe of the sidecar's /livez, and the broker must have no startup probe")
+	}
+	drain, err := time.ParseDuration(cmp.Or(e.config["shutdown.timeout.ms"], "10000") + "ms")
+	if err != nil {
+		t.Fatal(err)
+	}
+	expectShortPause(t, "shuts down", drain+broker.detection())
+	untilStop := max(sidecar.detection()+e.graceAfter(sidecar), broker.detection())
+	expectShortPause(t, "hangs", untilStop)
+	if sidecar.detection()+sidecar.period() > broker.detection() {
+		t.Error("the broker's probe may fail first, and the kubelet would kill a hanging sidecar only after the broker has stopped")
+	}
+	if gone := max(untilStop, drain+broker.detection()) + e.graceAfter(broker); gone >= replicaLag {
+		t.Errorf("the broker may run for %s without its sidecar, and drop the other replicas after %s", gone, replicaLag)
 	}
 }
 
 // TestOneBrokerIsDisruptedAtATime checks what holds back an eviction or a rolling update.
 func TestOneBrokerIsDisruptedAtATime(t *testing.T) {
-	for _, file := range []string{"coordinator-brokers.yaml", "sidecar.yaml"} {
-		e := readExample(t, file)
-		if e.replicas != 3 || e.maxUnavailable != 1 {
-			t.Errorf("%s: %d of %d pods may be unavailable, want 1 of 3", file, e.maxUnavailable, e.replicas)
-		}
-		if p := e.broker.Readiness; p == nil || p.Get.Path != "/readyz" || time.Duration(p.Successes-1)*p.period() < 30*time.Second {
-			t.Errorf("%s: a restarted broker does not get 30 s to rejoin the in-sync replicas", file)
-		}
+	e := readExample(t, "sidecar.yaml")
+	if e.replicas != 3 || e.maxUnavailable != 1 {
+		t.Errorf("%d of %d pods may be unavailable, want 1 of 3", e.maxUnavailable, e.replicas)
+	}
+	if p := e.broker.Readiness; p == nil || p.Get.Path != "/readyz" || time.Duration(p.Successes-1)*p.period() < 30*time.Second {
+		t.Error("a restarted broker does not get 30 s to rejoin the in-sync replicas")
 	}
 }

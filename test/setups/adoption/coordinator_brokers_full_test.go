@@ -25,7 +25,7 @@ const (
 	transactionsTopic = "__transaction_state"
 )
 
-// TestCheckAddsTwoCoordinatorBrokers follows docs/operate/coordinator-brokers.md. The cluster has had no transaction yet.
+// TestCheckAddsTwoCoordinatorBrokers uses the settings of docs/coordinator/sidecar.md. The cluster has had no transaction yet.
 func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	s := startDataBrokers(t, 1, 2)
 	s.useSettingsOfManual()
@@ -34,7 +34,7 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	if commands := commandsIn(out); err == nil || commands != nil {
 		t.Errorf("before the sidecars run, the check passes or prints commands:\n%s", out)
 	}
-	rig.Expect(t, unwrapped(out), `The cluster has coordinator brokers \(2\)`, "whether they are coordinator brokers: 3", "This sidecar does not respond")
+	rig.Expect(t, unwrapped(out), "whether they have a sidecar: 3", "This sidecar does not respond")
 
 	s.StartKcoord()
 	s.awaitMetric("kcoord_replicas_without_sidecar 1")
@@ -59,7 +59,7 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	if err == nil {
 		t.Errorf("the check passes:\n%s", out)
 	}
-	rig.Expect(t, unwrapped(out), "FAIL  __consumer_offsets has replicas on brokers that advertise no sidecar: 1")
+	rig.Expect(t, unwrapped(out), "FAIL  These brokers have replicas of __consumer_offsets.* but are not behind a sidecar: 1")
 	s.followCheck()
 	s.awaitMetric("kcoord_replicas_without_sidecar 0")
 	s.awaitMetric("kcoord_data_brokers 1")
@@ -81,7 +81,7 @@ func TestCheckAddsOneCoordinatorBroker(t *testing.T) {
 	b.Start()
 
 	out, _ := s.check()
-	rig.Expect(t, unwrapped(out), "FAIL  The inter-broker listener REPLICATION of broker 3 does not lead through its sidecar")
+	rig.Expect(t, unwrapped(out), `WARN  The inter-broker listener REPLICATION of some brokers \(3\) does not lead through a sidecar`)
 	for _, m := range regexp.MustCompile(`(?m)^ {8}([\w.]+)(: |=)(.*)`).FindAllStringSubmatch(out, -1) {
 		settings := n.Settings
 		if m[2] == "=" {
@@ -130,7 +130,7 @@ var neededByRig = regexp.MustCompile(`^(quorum\.|broker\.|data$|admin$|http$)`)
 
 // useSettingsOfManual replaces the rig's settings with the page's, under the rig's names of listeners and its addresses.
 func (s *setUp) useSettingsOfManual() {
-	examples := rig.Examples(s.t, "docs/operate/coordinator-brokers.md", "Set up", 3) // followCheck runs the third
+	examples := rig.Examples(s.t, "docs/coordinator/sidecar.md", "Without `kcoord init`", 3) // the third installs the units
 	for i, b := range s.Coordinators {
 		n, between := s.Kcoord.Nodes[i], s.Replication[b]
 		local := strings.NewReplacer(
@@ -140,6 +140,7 @@ func (s *setUp) useSettingsOfManual() {
 			"broker.groups", "# broker.groups", "broker.transactional", "# broker.transactional", // the test changes them in Settings
 		)
 		maps.Copy(b.Settings, rig.SettingsIn(local.Replace(examples[0])))
+		b.Settings["cordoned.log.dirs"] = "*"
 		for _, name := range []string{"listeners", "advertised.listeners"} {
 			b.Settings[name] += ",INTERNAL://" + string(b.Direct) // for the rig's own requests
 		}
@@ -197,7 +198,7 @@ func (s *setUp) followCheck() string {
 	}
 	rig.Retry(s.t, "the check to pass", func() error {
 		out, err := s.check()
-		if commandsIn(out) != nil || strings.Contains(unwrapped(out), "Set it to false") {
+		if commandsIn(out) != nil || !strings.Contains(unwrapped(out), "verification of transactions is on, and reaches kcoord") {
 			return errors.New(out)
 		}
 		return err

@@ -17,10 +17,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-const (
-	groupTool    = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
-	verification = "transaction.partition.verification.enable"
-)
+const groupTool = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 
 // TestMigration follows docs/coordinator/sidecar.md and docs/coordinator/adoption.md: from a plain Kafka to Kafka with kcoord, and back. The
 // consumer of the group "live" runs all the time, and its group is moved. The consumers of the group "reading" stop
@@ -28,12 +25,13 @@ const (
 func TestMigration(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
 	b.Settings["inter.broker.listener.name"] = b.Client.Name // as with a single listener
+	b.Settings[rig.Verification] = "true"
 	upstream, front := b.Client.Address, freeport.Address()
-	restart := func(advertised, verifies string) {
+	restart := func(advertised string) {
 		if b.Runs() {
 			b.Stop()
 		}
-		b.Client.Advertised, b.Settings[verification] = advertised, verifies
+		b.Client.Advertised = advertised
 		b.Start()
 	}
 	kcoord := rig.NewNode(t, rig.Settings{"listen": front, "upstream": upstream})
@@ -45,7 +43,7 @@ func TestMigration(t *testing.T) {
 	const copied, planned = `Copied \d+ offsets? of 1 group.`, `Nothing was changed. To copy \d+ offsets? of 1 group, add --yes.`
 
 	// Start with a plain Kafka and a group that reads from it. Clients keep this address in all steps.
-	restart(upstream, "true")
+	restart(upstream)
 	a := &application{t: t, bootstrap: rig.Address(upstream)}
 	b.CreateTopic("records", partitions, 1)
 	b.CreateTopic("live", partitions, 1)
@@ -64,7 +62,6 @@ func TestMigration(t *testing.T) {
 	// 1. Check the setup.
 	rig.Expect(t, check("--data", kcoord.Data()),
 		`(?m)^WARN  The broker does not advertise kcoord's address \(broker 1 at `+upstream+`\)`,
-		`(?m)^WARN  `+verification+` is true`,
 		`(?m)^OK    kcoord's account may read all topics, write transaction markers and get producer ids`,
 		`(?m)^OK    The broker's groups \(2\) stay there until you move them`)
 
@@ -81,9 +78,9 @@ func TestMigration(t *testing.T) {
 	rig.Expect(t, must(kcoord.Admin(importReading...)), copied)
 
 	// 3. Let the broker advertise kcoord's address.
-	restart(front, "false")
+	restart(front)
 	rig.Expect(t, must(kcoord.Admin(importReading...)), `There is nothing to copy.`)
-	rig.Expect(t, check(), `OK    Broker 1 advertises kcoord's address`, `OK    `+verification+` is false`)
+	rig.Expect(t, check(), `OK    Broker 1 advertises kcoord's address`, `OK    The brokers' verification of transactions is on, and reaches kcoord`)
 	live.process(6)
 	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +broker\b`, `(?m)^reading +Empty .* kcoord`)
 
@@ -134,7 +131,7 @@ func TestMigration(t *testing.T) {
 	rig.Expect(t, move("give-back", ".*"), `Moved \d groups? to the broker.`)
 	rig.Expect(t, must(kcoord.Admin("groups", "list", "--owner", "kcoord")), `^no groups`)
 	live.process(6)
-	restart(upstream, "true")
+	restart(upstream)
 	kcoord.Stop()
 	a.process(3)
 	live.process(3)
