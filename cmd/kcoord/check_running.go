@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
@@ -31,12 +33,30 @@ func askStatus(ctx context.Context, planned config.Config) (status *adminpb.Desc
 	if status.GetNode().GetUpstream() != planned.Upstream {
 		return nil, nil
 	}
+	return status, runningProblems(planned, status)
+}
+
+// runningProblems leaves out the ways around kcoord while only the brokers coordinate. They are part of a roll-out then, and
+// package check names its next step.
+func runningProblems(planned config.Config, status *adminpb.DescribeStatusResponse) (found []check.Finding) {
+	var expected []string
+	if c := status.GetNode().GetCondition(); check.OnlyBrokersCoordinate(planned, status) {
+		expected = health.MissingSidecars(c)
+		for _, f := range c.GetPathFaults() {
+			if f.GetBypass() {
+				expected = append(expected, f.GetText())
+			}
+		}
+	}
 	for _, p := range status.GetAttention() {
+		if slices.ContainsFunc(expected, func(text string) bool { return strings.HasPrefix(p.GetText(), text) }) {
+			continue
+		}
 		if health.IsCheck(p.GetCommand()) || health.IsSilentNode(p) {
 			found = append(found, check.Finding{Level: check.Warn, Text: "The running kcoord reports this. " + p.GetText()})
 		}
 	}
-	return status, found
+	return found
 }
 
 // checkCommandFor returns the command line of kcoord check with the flags of a server. The command works from any folder, and its

@@ -60,7 +60,7 @@ func TestQuorumOfSidecars(t *testing.T) {
 	})
 	out, err := rig.Run(t, "check", "--listen", listeners[0].Advertised, "--upstream", listeners[0].Address)
 	rig.Check(t, err)
-	rig.Expect(t, out, "All other brokers have sidecars of one quorum")
+	rig.Expect(t, out, "The sidecars of these brokers are nodes of one quorum")
 }
 
 // TestQuorumOfGateways kills the only gateway that a Java consumer was told about, which is also the leader.

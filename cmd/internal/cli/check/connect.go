@@ -54,7 +54,7 @@ func (c *checker) connect(ctx context.Context) bool {
 // severity of the finding if the credentials are missing or wrong.
 func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (*upstream.Conn, upstream.Account) {
 	note := ""
-	if refusal == Warn {
+	if refusal != Fail {
 		note = " Only this check needs the login; a sidecar works without it."
 	}
 	a, err := account.Open(u, ssl.Open)
@@ -73,8 +73,10 @@ func (c *checker) logIn(ctx context.Context, u config.Upstream, refusal Level) (
 		}
 		if login, ok := errors.AsType[*upstream.LoginError](err); ok {
 			if u.Shared != nil { // do not name addr in the finding: the login may have gone to the port that the broker uses until kcoord takes it over
-				addr = "this machine's broker"
-				note += " Check that the account exists there, and that kcoord has its password."
+				addr = "this machine's broker (listener " + u.Shared.Name + ")"
+				if refusal == Fail {
+					note = " Check that the account exists there, and that kcoord has its password."
+				}
 			}
 			c.add(refusal, "kcoord cannot log in on %s with its %s settings: %v.%s", addr, u.Spelling.Text("upstream.*"), u.Spelling.Wrap(login), note)
 			break

@@ -33,12 +33,12 @@ func (c *checker) brokerListeners(ctx context.Context, s *survey) {
 		c.interBrokerSecurity(s, l, own.InterBroker)
 	}
 	var unknown, bypassed brokers
-	for _, b := range s.brokers {
+	for _, b := range slices.Concat(brokers{s.own}, s.brokers.except(func(b *broker) bool { return b == s.own })) {
 		switch {
 		case !hasSidecar(b) && (b != s.own || isServed):
 		case b.listeners().Advertised[b.listeners().InterBroker] == "":
 			unknown = append(unknown, b)
-		case !c.listenersOf(ctx, s, b):
+		case !c.listenersOf(ctx, s, b, !isServed && slices.Contains(bypassed, s.own)):
 			bypassed = append(bypassed, b)
 		}
 	}
@@ -48,14 +48,16 @@ func (c *checker) brokerListeners(ctx context.Context, s *survey) {
 		c.isVerificationBypassed = true
 	}
 	if bypassed != nil {
+		slices.SortFunc(bypassed, compareIDs)
 		c.bypassedVerification(s, bypassed, isServed && c.config.TakesPort)
 		c.isVerificationBypassed = true
 	}
 }
 
 // listenersOf checks one broker's inter-broker listener, and its listeners with the same names as this sidecar's. It returns
-// false if the broker itself answers on the inter-broker listener.
-func (c *checker) listenersOf(ctx context.Context, s *survey, b *broker) bool {
+// false if the broker itself answers on the inter-broker listener. With lacksInterBroker, this sidecar has no settings
+// for that listener, so a failed probe proves nothing.
+func (c *checker) listenersOf(ctx context.Context, s *survey, b *broker, lacksInterBroker bool) bool {
 	leadsThrough := true
 	for _, name := range b.listenerNames() {
 		l, isServedHere := c.listenerOf(s.own, name)
@@ -70,12 +72,12 @@ func (c *checker) listenersOf(ctx context.Context, s *survey, b *broker) bool {
 		if b != s.own || !isServedHere {
 			a := probe(ctx, address, account.ThroughSidecar(l.Upstream, l))
 			leads = a.isKcoord()
-			if b != s.own && isServedHere { // otherwise the probe may only lack a certificate, and this sidecar needs the listener anyway
+			if b != s.own {
 				err = a.err
 			}
 		}
 		switch {
-		case leads:
+		case leads, err != nil && isInterBroker && lacksInterBroker:
 		case err != nil:
 			c.addObstacle(Warn, "kcoord cannot tell whether listener %s of broker %d leads through its sidecar, because nothing responds on %s: %s. Run kcoord check beside that broker.",
 				name, b.id, address, ShortError(err))

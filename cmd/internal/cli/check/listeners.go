@@ -73,6 +73,12 @@ func (c *checker) listener(ctx context.Context, l config.Listener) {
 	if l.GatewayListen.Empty() { // a refused login is only a warning for a sidecar, which needs to log in only at the listener of kcoord's account
 		refusal = Warn
 	}
+	if c.config.TakesPort && !c.isAccountsListener(l) { // this listener may admit only brokers
+		l.Upstream.SSL = account.ThroughSidecar(l.Upstream, l).SSL
+		if !l.SSL.ChecksClients() { // so the login would test nothing that the broker's settings do not show
+			refusal = OK
+		}
+	}
 	conn, a := c.logIn(ctx, l.Upstream, refusal)
 	if conn == nil {
 		return

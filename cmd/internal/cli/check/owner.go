@@ -37,6 +37,12 @@ func owners(c config.Config, status *adminpb.DescribeStatusResponse, isRunning b
 	return of(status.Groups, newGroups), of(status.TransactionalIds, newTxns)
 }
 
+// OnlyBrokersCoordinate reports whether a running kcoord owns no name, and leaves all new ones to the brokers.
+func OnlyBrokersCoordinate(c config.Config, status *adminpb.DescribeStatusResponse) bool {
+	groups, txns := owners(c, status, true)
+	return max(groups, txns) == onlyBrokers
+}
+
 // leavesNewNames reports whether all new groups and all new transactional ids are known to stay with the brokers. It uses
 // the settings only if status does not tell.
 func leavesNewNames(c config.Config, status *adminpb.DescribeStatusResponse) (groups, txns bool) {

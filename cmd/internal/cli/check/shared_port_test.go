@@ -1,14 +1,20 @@
 package check
 
 import (
+	"crypto/tls"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
+	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
 
 func TestAddressOfAnotherMachine(t *testing.T) {
@@ -64,6 +70,41 @@ func TestBrokersTLS(t *testing.T) {
 		checker.unmoved, checker.found = []string{"BROKERS"}, nil
 		if checker.brokersTLS(settings); strings.Contains(c.want, "store.location") && checker.found != nil {
 			t.Errorf("%+v, after that listener has moved: %v", c, checker.found)
+		}
+	}
+}
+
+func TestListenerThatAdmitsOnlyBrokers(t *testing.T) {
+	t.Parallel()
+	ca := ssltest.NewCA(t, "ca")
+	server := ca.Issue(t, "broker")
+	certificate, err := tls.LoadX509KeyPair(server.Keystore, server.Keystore)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const own = "listener.name.brokers."
+	mutualTLS := &tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAnyClientCert}
+	for protocol, c := range map[string]struct {
+		broker   []kfake.Opt
+		settings []string
+	}{
+		"SASL_PLAINTEXT": {[]kfake.Opt{kfake.EnableSASL(), kfake.Superuser("PLAIN", "broker", "secret")}, nil},
+		"SSL": {[]kfake.Opt{kfake.TLS(mutualTLS)}, []string{
+			own + "ssl.keystore.location=" + server.Keystore, own + "ssl.truststore.location=" + ca.Truststore, own + "ssl.client.auth=required",
+			"upstream.ssl.truststore.location=" + ca.Truststore, "upstream.issuer.ssl.keystore.location=" + ca.Keystore,
+		}},
+	} {
+		planned := load(t, append(c.settings, "sidecar.takes.port=true", fmt.Sprint("sidecar.broker.user=", os.Geteuid()),
+			"listeners=PLAINTEXT://"+freeport.Address()+",BROKERS://"+freeport.Address(), "listener.security.protocol.map=BROKERS:"+protocol,
+			"upstream="+startBroker(t).ListenAddrs()[0], own+"upstream="+startBroker(t, c.broker...).ListenAddrs()[0], own+"upstream.security.protocol="+protocol)...)
+		checker := &checker{config: planned}
+		if !checker.connect(t.Context()) {
+			t.Fatal(checker.found)
+		}
+		checker.listener(t.Context(), planned.Listeners[1])
+		(&Site{c: checker}).Close()
+		if protocol == "SSL" && checker.fronts == nil || protocol != "SSL" && checker.problem() != nil {
+			t.Errorf("%s: %v", protocol, checker.found)
 		}
 	}
 }

@@ -286,7 +286,9 @@ func TestSidecarsForClientsOnly(t *testing.T) {
 	}, map[string]clusterCase{
 		"unchanged":             {unchanged, []string{"WARN" + bypass}, twoWarnings},
 		"with ports of its own": {func(f *fakeCluster) { f.takesPorts = false }, []string{"WARN" + bypass}, twoWarnings},
-		"one broker verifies":   {func(f *fakeCluster) { f.set(verificationKey, "true", 2) }, []string{"FAIL" + bypass}, ""},
+		"the other inter-broker listeners refuse the probe": {func(f *fakeCluster) { f.answer(inQuorum, nothing, 1, 2) },
+			[]string{`WARN The inter-broker listener BROKERS of some brokers \(3\)`}, twoWarnings},
+		"one broker verifies": {func(f *fakeCluster) { f.set(verificationKey, "true", 2) }, []string{"FAIL" + bypass}, ""},
 		"one broker verifies, but kcoord has only groups": {func(f *fakeCluster) {
 			f.set(verificationKey, "true", 2)
 			f.leaveToBrokers()

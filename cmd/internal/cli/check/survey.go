@@ -85,6 +85,8 @@ func hasSettings(b *broker) bool        { return b.settings != nil }
 func hasInternalReplica(b *broker) bool { return b.hasInternalReplica }
 func hasUserPartitions(b *broker) bool  { return b.userTopics != nil }
 
+func compareIDs(a, b *broker) int { return cmp.Compare(a.id, b.id) }
+
 type brokers []*broker
 
 func (all brokers) any(holds func(*broker) bool) bool { return slices.ContainsFunc(all, holds) }
@@ -151,7 +153,7 @@ func (c *checker) survey(ctx context.Context) *survey {
 	s.own.awaitsSidecar = len(c.unmoved) < len(c.config.Listeners)
 	live := slices.Sorted(maps.Keys(byID))
 	c.readReplicas(s, get)
-	s.brokers = slices.SortedFunc(maps.Values(byID), func(a, b *broker) int { return cmp.Compare(a.id, b.id) })
+	s.brokers = slices.SortedFunc(maps.Values(byID), compareIDs)
 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
