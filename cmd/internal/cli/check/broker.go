@@ -45,6 +45,8 @@ func (c *checker) settings(ctx context.Context) {
 	c.protocolVersion(values)
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
 	switch v, has := values[verificationKey]; {
+	case c.isUnadvertised && v == "true" && c.isRunning && c.txnsOwner == kcoord:
+		c.add(Fail, "The broker's verification does not reach kcoord, so it refuses the records of kcoord's transactions. Advertise the sidecar on the inter-broker listener.")
 	case c.config.GatewayListen.Empty(): // checker.sidecars checks the setting on all brokers
 	case !has:
 		c.add(OK, "The broker does not verify the partitions of transactions (Kafka before 3.6).")

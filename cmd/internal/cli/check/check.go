@@ -71,9 +71,10 @@ type checker struct {
 	// mayAllowEveryone is false if the broker's settings rule out allow.everyone.if.no.acl.found=true.
 	mayAllowEveryone bool
 
-	fronts []front // the sidecar's listeners; a listener is left out if the login at its upstream has failed
-	// isVerificationBypassed is true unless each sidecar is known to be in front of its broker's inter-broker listener.
-	isVerificationBypassed bool
+	fronts         []front // the sidecar's listeners; a listener is left out if the login at its upstream has failed
+	isUnadvertised bool    // the only broker does not advertise this sidecar
+	// mayBypassVerification is true unless the brokers' verification of transactions is known to reach a sidecar.
+	mayBypassVerification bool
 }
 
 // add adds a finding, unless an identical one exists. Listeners with the same settings cause identical findings.

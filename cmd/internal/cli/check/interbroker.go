@@ -45,12 +45,12 @@ func (c *checker) brokerListeners(ctx context.Context, s *survey) {
 	if unknown != nil {
 		c.addObstacle(Warn, "The listeners of some brokers (%s) cannot be read, so kcoord cannot tell whether the brokers' verification of transactions reaches it. "+
 			"With ACLs, this check needs DescribeConfigs on the cluster.", unknown)
-		c.isVerificationBypassed = true
+		c.mayBypassVerification = true
 	}
 	if bypassed != nil {
 		slices.SortFunc(bypassed, compareIDs)
 		c.bypassedVerification(s, bypassed, isServed && c.config.TakesPort)
-		c.isVerificationBypassed = true
+		c.mayBypassVerification = true
 	}
 }
 
@@ -81,7 +81,7 @@ func (c *checker) listenersOf(ctx context.Context, s *survey, b *broker, lacksIn
 		case err != nil:
 			c.addObstacle(Warn, "kcoord cannot tell whether listener %s of broker %d leads through its sidecar, because nothing responds on %s: %s. Run kcoord check beside that broker.",
 				name, b.id, address, ShortError(err))
-			c.isVerificationBypassed = c.isVerificationBypassed || isInterBroker
+			c.mayBypassVerification = c.mayBypassVerification || isInterBroker
 		case isInterBroker:
 			leadsThrough = false
 		case hasSidecar(b):
@@ -133,9 +133,9 @@ func (c *checker) unverifiedWrites(s *survey) {
 		return live.where(func(b *broker) bool { return hasSettings(b) && b.settings[verificationKey] == value })
 	}
 	switch off, unknown := with("false"), live.except(hasSettings); {
-	case c.isVerificationBypassed && off.any(isDataBroker):
+	case c.mayBypassVerification && off.any(isDataBroker):
 		c.add(Warn, "Nothing verifies the transactional writes to some brokers (%s), %s. Give them sidecars.", off.where(isDataBroker), risk)
-	case c.isVerificationBypassed:
+	case c.mayBypassVerification:
 	case off != nil:
 		c.add(Warn, "%s is false on some brokers (%s), although their verification would reach kcoord. At a broker without a sidecar, a late record can then leave a hanging transaction. "+
 			"Delete this setting from server.properties, and with kafka-configs.", verificationKey, off)

@@ -128,6 +128,7 @@ func (c *checker) unadvertised(ctx context.Context) {
 			c.add(Warn, "The broker already advertises a sidecar (broker %s), so clients would not find this one at %s. Give each sidecar its own broker, or run gateways (gateway.listen). "+
 				"If both addresses lead to this kcoord, set advertise to the broker's.", at[0], own)
 		default:
+			c.isUnadvertised = true
 			c.add(Warn, "The broker does not advertise kcoord's address (broker %s), so clients would bypass kcoord. To put kcoord in front, replace this address with %s in the broker's advertised.listeners, and restart the broker.", at[0], own)
 		}
 	}

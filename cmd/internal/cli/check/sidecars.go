@@ -69,6 +69,7 @@ func (c *checker) replicas(s *survey, isReady bool) bool {
 	needed, o := s.brokers.where(s.needsSidecar), max(c.groupsOwner, c.txnsOwner)
 	without, unknown := needed.where(isDataBroker), needed.except(hasSidecar).except(isDataBroker)
 	if unknown != nil {
+		c.mayBypassVerification = true
 		c.add(Warn, "These brokers are down or do not respond, so kcoord cannot tell whether they have a sidecar: %s. All replicas of %s need one. Start them and their sidecars.", unknown, bothTopics)
 	}
 	if without == nil {

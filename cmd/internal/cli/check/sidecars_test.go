@@ -253,7 +253,7 @@ func TestSidecarsOnAllBrokers(t *testing.T) {
 			f.status = nil
 		}, []string{"OK .* not behind a sidecar: 3\\."}, anyProblem},
 		"a fourth broker without a sidecar": {func(f *fakeCluster) { f.brokers[4] = &fakeBroker{settings: f.brokers[1].settings} }, []string{"OK All replicas"}, anyProblem},
-		"a broker is down":                  {func(f *fakeCluster) { delete(f.brokers, 2) }, []string{"WARN These brokers are down .*: 2\\."}, twoWarnings},
+		"a broker is down":                  {func(f *fakeCluster) { delete(f.brokers, 2) }, []string{"WARN These brokers are down .*: 2\\."}, twoWarnings + "|reaches kcoord"},
 		"the verification is still off":     {func(f *fakeCluster) { f.set(verificationKey, "false", 1, 2, 3) }, []string{"WARN .* is false .* would reach kcoord"}, twoWarnings},
 		"a second listener for clients": {func(f *fakeCluster) { f.set("advertised.listeners", "+OTHER://192.0.2.1:9094", 3) },
 			[]string{"WARN .* do not lead through its sidecar: OTHER\\."}, "FAIL"},
@@ -305,6 +305,16 @@ func TestSidecarsForClientsOnly(t *testing.T) {
 			f.set(verificationKey, "true", 1)
 		}, []string{"FAIL" + bypass}, ""},
 	})
+}
+
+func TestOnlyBrokerVerifiesWithoutKcoord(t *testing.T) {
+	t.Parallel()
+	f := finishedCluster()
+	f.brokers = map[int32]*fakeBroker{3: f.brokers[3]}
+	withoutInterBroker(f)
+	settings := f.start(t)
+	f.advertised["PLAINTEXT"][3] = strings.TrimPrefix(settings[0], "upstream=")
+	expect(t, All(t.Context(), load(t, settings...), "", f.status, answering(nil)), Fail, "verification does not reach kcoord")
 }
 
 func TestTLSBetweenBrokers(t *testing.T) {
