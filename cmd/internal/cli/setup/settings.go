@@ -211,6 +211,10 @@ func upstreamSettings(b *broker, n node, at paths) []setting {
 		if l.name != account.name {
 			all = append(all, setting{b.prefix(l) + "upstream", l.loopback.String()}, setting{b.prefix(l) + "upstream.security.protocol", l.hop()})
 		}
+		// Brokers that do not check each other's host names often have certificates without them.
+		if v := b.getFor(l, "ssl.endpoint.identification.algorithm"); l.isForReplication && l.protocol.HasTLS() && v.Line != 0 && v.text == "" {
+			all = append(all, setting{b.prefix(l) + "upstream." + v.name, ""})
+		}
 	}
 	if b.hasTLS() {
 		all = append(all, setting{"upstream.ssl.truststore.location", at.own(brokerCAFile)})
