@@ -15,7 +15,6 @@ import (
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
-	"github.com/kcoord/kcoord/cmd/internal/cli/placement"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -44,7 +43,6 @@ type fakeCluster struct {
 	topics   map[string][][]int32  // the replicas of each partition
 	hidden   string                // a topic that the account may not describe
 	unlisted int32                 // a broker that runs, but lacks the listeners
-	minISR   string                // of all topics; empty if the account may not read it
 	version  metadataversion.Version
 
 	kcoord          []string // more settings
@@ -64,7 +62,7 @@ func finishedCluster() *fakeCluster {
 		brokers: map[int32]*fakeBroker{1: {}, 2: {}, 3: {client: inQuorum, between: inQuorum}, 4: {client: inQuorum, between: inQuorum}},
 		topics:  map[string][][]int32{"orders": {{1, 2}}},
 		status:  owning(1, 1),
-		minISR:  "1", version: metadataversion.V4_3_IV0,
+		version: metadataversion.V4_3_IV0,
 	}
 	f.place([]int32{3, 4}, []int32{4, 3})
 	for _, b := range f.brokers {
@@ -126,7 +124,8 @@ func (f *fakeCluster) start(t *testing.T) []string {
 		f.advertised["PLAINTEXT"][id], f.advertised["BROKERS"][id] = listen("PLAINTEXT", b.client), listen("BROKERS", b.between)
 	}
 	addresses := func(listener, instance string) (front, upstream string) {
-		switch front = f.advertised[listener][3]; {
+		front = f.advertised[listener][3]
+		switch {
 		case instance != itself:
 		case f.takesPorts:
 			return front, freeport.Address()
@@ -206,10 +205,7 @@ func (f *fakeCluster) configs(of kmsg.DescribeConfigsRequestResource) kmsg.Descr
 	one := kmsg.DescribeConfigsResponseResource{ResourceType: of.ResourceType, ResourceName: of.ResourceName}
 	values := map[string]string{}
 	switch id, _ := strconv.Atoi(of.ResourceName); {
-	case of.ResourceType == kmsg.ConfigResourceTypeTopic && f.minISR == "":
-		one.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	case of.ResourceType != kmsg.ConfigResourceTypeBroker:
-		values[placement.MinISRKey] = f.minISR
 	case of.ResourceName == "": // the defaults of all brokers
 	case f.brokers[int32(id)].settings == nil:
 		one.ErrorCode = kerr.ClusterAuthorizationFailed.Code

@@ -68,7 +68,8 @@ func TestBrokersTLS(t *testing.T) {
 			t.Errorf("%+v: %v", c, checker.found)
 		}
 		checker.unmoved, checker.found = []string{"BROKERS"}, nil
-		if checker.brokersTLS(settings); strings.Contains(c.want, "store.location") && checker.found != nil {
+		checker.brokersTLS(settings)
+		if strings.Contains(c.want, "store.location") && checker.found != nil {
 			t.Errorf("%+v, after that listener has moved: %v", c, checker.found)
 		}
 	}

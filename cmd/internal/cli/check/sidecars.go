@@ -29,13 +29,10 @@ func (c *checker) sidecars(ctx context.Context) {
 		return
 	}
 	isReady := c.checkSidecars(ctx, s) == nil
-	if !c.replicas(s, isReady) {
-		return
+	if c.replicas(s, isReady) {
+		c.unverifiedWrites(s)
 	}
-	c.unverifiedWrites(s)
-	if small := s.smallBrokers(); small != nil {
-		c.run(ctx, func(ctx context.Context) { c.smallBrokers(ctx, s, small, isReady) })
-	}
+	c.cordons(s)
 }
 
 // checkSidecars checks the existing sidecars. It returns an error unless the internal topics can move to their brokers. If the

@@ -81,7 +81,6 @@ func TestSidecarsOnNewBrokers(t *testing.T) {
 	runAll(t, unchanged, map[string]clusterCase{
 		"finished": {unchanged, []string{
 			"OK The sidecars .* one quorum: 3, 4", "OK All replicas of __consumer_offsets and __transaction_state", "OK .*verification of transactions is on",
-			"OK These brokers are cordoned", "OK These brokers have no partitions of other topics",
 		}, anyProblem + "|" + anyCommand},
 		"topics on the data brokers": {onDataBrokers, []string{"FAIL These brokers have replicas .* not behind a sidecar: 1, 2\\.", anyCommand}, ""},
 		"before the topics are placed": {func(f *fakeCluster) {
@@ -107,13 +106,6 @@ func TestSidecarsOnNewBrokers(t *testing.T) {
 			f.leaveBySettings()
 			f.status = nil
 		}, []string{"WARN .* not behind a sidecar.* admin API does not tell"}, "FAIL"},
-		"a single replica":              {func(f *fakeCluster) { f.place([]int32{3}, []int32{4}) }, []string{"WARN __consumer_offsets has partitions with fewer than 2", anyCommand}, "FAIL"},
-		"both replicas must be in sync": {func(f *fakeCluster) { f.minISR = "2" }, []string{"WARN .*min.insync.replicas=2, but needs 1", anyCommand}, "FAIL"},
-		"one of three replicas is enough": {func(f *fakeCluster) {
-			f.brokers[5] = f.brokers[4]
-			f.place([]int32{3, 4, 5})
-		}, []string{"WARN .*min.insync.replicas=1, but needs 2", anyCommand, "WARN .*eligible.leader.replicas.version"}, "FAIL"},
-		"a hidden minimum": {func(f *fakeCluster) { f.minISR = "" }, []string{"WARN kcoord cannot tell whether __consumer_offsets has min.insync"}, anyCommand},
 		"a listener of the data brokers only": {func(f *fakeCluster) {
 			onDataBrokers(f)
 			f.set("advertised.listeners", "+OUTSIDE://"+freeport.Address(), 1)
@@ -150,7 +142,7 @@ func TestSidecarsOnNewBrokers(t *testing.T) {
 			for _, b := range f.brokers {
 				b.settings = nil
 			}
-		}, []string{`WARN The listeners of some brokers \(3, 4\) cannot be read`}, "is on, and reaches|are cordoned"},
+		}, []string{`WARN The listeners of some brokers \(3, 4\) cannot be read`}, "is on, and reaches"},
 		"no inter-broker listener": {withoutInterBroker, []string{
 			`FAIL The inter-broker listener BROKERS of some brokers \(3\) does not`, "\nlisteners: PLAINTEXT://ADDR,BROKERS://127.0.0.1:PORT\n", "listener.name.brokers.upstream: ADDR\n",
 			"advertised.listeners=BROKERS://127.0.0.1:PORT,PLAINTEXT://ADDR\n",
@@ -170,20 +162,15 @@ func TestSidecarsOnNewBrokers(t *testing.T) {
 		"more listeners": {func(f *fakeCluster) {
 			f.set("advertised.listeners", "+TOOLS://"+freeport.Address()+",CONTROLLER://"+freeport.Address(), 3)
 			f.set("controller.listener.names", "CONTROLLER", 3)
-			f.set("process.roles", "broker,controller", 1, 3)
-		}, []string{"WARN Some listeners of broker 3 do not lead through its sidecar: TOOLS\\.", "WARN .* also controllers: 3\\."}, "FAIL"},
+		}, []string{"WARN Some listeners of broker 3 do not lead through its sidecar: TOOLS\\."}, "FAIL"},
 		"another protocol between brokers": {func(f *fakeCluster) { f.set("listener.security.protocol.map", "BROKERS:SASL_SSL", 1, 2) },
 			[]string{"FAIL The brokers use SASL_SSL among themselves, but kcoord's listener BROKERS .* Set BROKERS:SASL_SSL"}, ""},
 		"no verification": {func(f *fakeCluster) {
 			f.set(verificationKey, "false", 2, 3)
 			delete(f.brokers[1].settings, verificationKey)
 		}, []string{`WARN .* is false on some brokers \(2, 3\)`, `WARN Some brokers \(1\) cannot verify`}, "FAIL"},
-		"no cordon": {func(f *fakeCluster) {
-			f.set(cordonKey, "/a", 3)
-			f.set(cordonKey, "/b, /a", 4)
-		}, []string{`WARN .* not cordoned \(3\)`, anyCommand}, "FAIL"},
-		"an old metadata.version": {func(f *fakeCluster) { f.version = metadataversion.V4_3_IV0 - 1 }, []string{"WARN .* Below metadata.version 4.3"}, "are cordoned"},
-		"user partitions":         {func(f *fakeCluster) { f.topics["logs"] = [][]int32{{4}, {4, 1}} }, []string{`WARN Some cordoned brokers \(4\) have partitions of other topics: logs\.`}, "FAIL"},
+		"an old metadata.version": {func(f *fakeCluster) { f.version = metadataversion.V4_3_IV0 - 1 }, []string{"WARN Below metadata.version 4.3.*: 3, 4\\."}, "FAIL"},
+		"user partitions":         {func(f *fakeCluster) { f.topics["logs"] = [][]int32{{4}, {4, 1}} }, []string{`WARN Some cordoned brokers \(4\) have partitions of other topics`}, "FAIL"},
 		"two quorums":             {func(f *fakeCluster) { f.brokers[4].client = inQuorum + "b" }, []string{"FAIL .* not nodes of one quorum"}, ""},
 		"a sidecar that would run alone": {func(f *fakeCluster) { f.brokers[3].client, f.brokers[3].between = nothing, nothing },
 			[]string{"FAIL .* this one would run alone"}, ""},
@@ -376,6 +363,10 @@ func TestGoalsOfSite(t *testing.T) {
 			f.leaveBySettings()
 			f.status.NewGroupsAtBroker, f.status.NewTxnsAtBroker = new(false), new(false)
 		}, "[3 4] <nil>", "give-back"},
+		"a data broker with one open folder": {func(f *fakeCluster) {
+			f.set(cordonKey, "/a", 1)
+			f.set(cordonKey, "/b, /a", 2)
+		}, "[3 4] [3 4] <nil>", "[1] <nil>"},
 		"a cordoned data broker": {func(f *fakeCluster) { f.set(cordonKey, "*", 1) }, "[3 4] [3 4] <nil>", "[2] <nil>"},
 		"a data broker is down":  {func(f *fakeCluster) { delete(f.brokers, 2) }, "[3 4] <nil>", "(2) are down"},
 		"a sidecar is cut off":   {func(f *fakeCluster) { f.brokers[3].client += withoutLeader }, "reach no leader", "[1 2] <nil>"},

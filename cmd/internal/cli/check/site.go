@@ -40,8 +40,8 @@ func OpenSite(ctx context.Context, sidecar config.Config) (*Site, error) {
 	site := &Site{c, c.survey(ctx)}
 	if site.s == nil {
 		c.add(Fail, "kcoord finds no broker that advertises this sidecar. Use the settings of one of the sidecars, and run kcoord check.")
-	} else {
-		c.allBrokersListed(site.s)
+	} else if c.allBrokersListed(site.s) && site.s.topicsErr != nil {
+		c.add(Fail, "The topics cannot be listed: %s.", ShortError(site.s.topicsErr))
 	}
 	if slices.ContainsFunc(c.found, isFailure) {
 		site.Close()
@@ -105,7 +105,8 @@ func (site *Site) WithSidecars(ctx context.Context) (placement.Goal, error) {
 	}
 	g := site.goal(s.brokers.where(hasSidecar))
 	g.Settings = s.own.settings
-	if small := s.smallBrokers(); c.obeysCordons() {
+	if c.obeysCordons() { // a broker that already has other topics is meant to get more
+		small := s.brokers.where(hasSidecar).where(func(b *broker) bool { return isCordoned(b) || !hasUserPartitions(b) })
 		g.Cordon, g.Cordoned = small.ids(), small.where(isCordoned).ids()
 	}
 	return g, nil

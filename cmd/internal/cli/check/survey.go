@@ -40,7 +40,7 @@ type survey struct {
 	brokers  brokers // sorted by id; includes brokers that are down, if they have a replica
 	topics   []internalTopic
 	unlisted []int32 // see unlistedBrokers
-	// topicsErr is the error of listing all topics, or nil. After an error, broker.userTopics is not filled.
+	// topicsErr is the error of listing all topics, or nil. After an error, broker.hasUserPartitions is false.
 	topicsErr error
 }
 
@@ -67,7 +67,7 @@ type broker struct {
 	answer             answer            // who responds at the broker's advertised addresses
 	settings           map[string]string // nil if they cannot be read
 	hasInternalReplica bool
-	userTopics         []string // sorted
+	hasUserPartitions  bool
 }
 
 func (b *broker) listeners() sidecars.Listeners { return sidecars.ListenersOf(b.settings) }
@@ -83,7 +83,7 @@ func isDown(b *broker) bool       { return b.host == "" }
 func lacksLeader(b *broker) bool        { return b.answer.lacksLeader }
 func hasSettings(b *broker) bool        { return b.settings != nil }
 func hasInternalReplica(b *broker) bool { return b.hasInternalReplica }
-func hasUserPartitions(b *broker) bool  { return b.userTopics != nil }
+func hasUserPartitions(b *broker) bool  { return b.hasUserPartitions }
 
 func compareIDs(a, b *broker) int { return cmp.Compare(a.id, b.id) }
 
@@ -195,16 +195,13 @@ func (c *checker) readReplicas(s *survey, get func(id int32) *broker) {
 		return
 	}
 	s.unlisted = c.unlistedBrokers(m)
-	all := slices.DeleteFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
-		return t.Topic == nil || slices.Contains(internalTopics, *t.Topic)
-	})
-	slices.SortFunc(all, func(a, b kmsg.MetadataResponseTopic) int { return cmp.Compare(*a.Topic, *b.Topic) })
-	for _, t := range all {
+	for _, t := range m.Topics {
+		if t.Topic == nil || slices.Contains(internalTopics, *t.Topic) {
+			continue
+		}
 		for _, p := range t.Partitions {
 			for _, id := range p.Replicas {
-				if b := get(id); b.userTopics == nil || b.userTopics[len(b.userTopics)-1] != *t.Topic {
-					b.userTopics = append(b.userTopics, *t.Topic)
-				}
+				get(id).hasUserPartitions = true
 			}
 		}
 	}

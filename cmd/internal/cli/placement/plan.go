@@ -100,7 +100,7 @@ func NewPlan(ctx context.Context, cluster kmsg.Requestor, g Goal) (p Plan, err e
 
 func (g Goal) planMove(ctx context.Context, cluster kmsg.Requestor, name string, partitions map[int32]partition) (t Topic, err error) {
 	t = Topic{Name: name, Replicas: map[int32][]int32{}}
-	if t.OldMinISR, err = ReadMinISR(ctx, cluster, name); err != nil {
+	if t.OldMinISR, err = readMinISR(ctx, cluster, name); err != nil {
 		return t, err
 	}
 	for _, p := range partitions {

@@ -94,8 +94,8 @@ func readReassignments(ctx context.Context, cluster kmsg.Requestor, topic string
 	return targets, errorOf(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// ReadMinISR returns the min.insync.replicas of a topic.
-func ReadMinISR(ctx context.Context, cluster kmsg.Requestor, topic string) (int, error) {
+// readMinISR returns the min.insync.replicas of a topic.
+func readMinISR(ctx context.Context, cluster kmsg.Requestor, topic string) (int, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{MinISRKey}}}
 	resp, err := req.RequestWith(ctx, cluster)
