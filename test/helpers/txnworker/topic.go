@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,10 +21,11 @@ const patience = 90 * time.Second
 type Topic struct {
 	Broker, Name string
 	Partitions   int32
+	Login        []kgo.Opt // for a secured broker
 }
 
 func (t Topic) connect(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(t.Broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	return kgo.NewClient(append(slices.Concat(t.Login, options), kgo.SeedBrokers(t.Broker), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.UnknownTopicRetries(-1))...)
 }
 

@@ -20,9 +20,9 @@ func TestChangingBrokers(t *testing.T) {
 	const add, replace, retire = 0, 1, 2
 	prepare(t)
 	rig.Isolate(t, func(network *rig.Network) {
-		o, sections := newOperator(t, network, example), readSections(t, brokersPage)
+		o, sections := newOperator(t, network, example), readSections(t, read(t, brokersPage), allBrokers)
 		o.workload = startWorkload(t, o.site)
-		o.follow(readPage(t)[:upgradeSection])
+		o.follow(readPage(t, allBrokers)[:upgradeSection])
 		first, second, fourth := o.site.machines[0], o.site.machines[1], o.site.spare
 		p := o.startPrometheus()
 		healthy := func(brokers, observers int) {

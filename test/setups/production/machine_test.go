@@ -16,6 +16,7 @@ import (
 
 // machine has its own systemd.
 type machine struct {
+	id       int32 // of its broker
 	name, ip string
 	network  rig.Host
 	process  *rig.Process
@@ -47,7 +48,7 @@ func (m *machine) boot(t *testing.T, files map[string]string) {
 	})
 	t.Cleanup(func() {
 		if t.Failed() {
-			log, _ := m.command(context.Background(), "sudo journalctl -u kcoord -o cat | tail -n 60; sudo journalctl -u kafka -u broker -o cat | tail -n 20").CombinedOutput()
+			log, _ := m.command(context.Background(), "sudo journalctl -u kcoord -o cat | tail -n 60; sudo journalctl -u kafka -u broker -u kcoord-guard | tail -n 40").CombinedOutput()
 			t.Logf("the log of %s ends with:\n%s", m.name, log)
 		}
 	})

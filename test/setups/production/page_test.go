@@ -18,9 +18,17 @@ const (
 
 // These are indexes of the page's sections.
 const (
-	moveSection    = 2 // the brokers give up their port
+	moveSection    = 2 // the brokers give up their ports
 	rollOutEnd     = 4 // kcoord coordinates before this section
 	upgradeSection = 5
+)
+
+// choice says which brokers get a sidecar. A part of the page is only for the choice that its heading names, if it names one.
+type choice string
+
+const (
+	allBrokers choice = "all brokers"
+	newBrokers choice = "new brokers"
 )
 
 type section struct {
@@ -39,14 +47,22 @@ var (
 	prompt   = regexp.MustCompile(`^(laptop|kafka1|kafka4|each)\$ (.*)`)
 )
 
-func readPage(t *testing.T) []section { return readSections(t, page) }
+func readPage(t *testing.T, c choice) []section { return readSections(t, read(t, page), c) }
 
-func readSections(t *testing.T, file string) (sections []section) {
-	for _, text := range strings.Split(fenced.ReplaceAllString(read(t, file), ""), "\n## ")[1:] {
+// readSections returns the sections from "Before you begin" on, or all if the page lacks that heading.
+func readSections(t *testing.T, page string, c choice) (sections []section) {
+	other := map[choice]choice{allBrokers: newBrokers, newBrokers: allBrokers}[c]
+	page = page[max(0, strings.Index(page, "\n## Before you begin")):]
+	for _, text := range strings.Split(fenced.ReplaceAllString(page, ""), "\n## ")[1:] {
 		s := section{}
 		s.title, _, _ = strings.Cut(text, "\n")
-		for _, lines := range indented.FindAllString(text, -1) {
-			s.blocks = append(s.blocks, readBlock(t, lines))
+		for part := range strings.SplitSeq(text, "\n### ") {
+			if heading, _, _ := strings.Cut(part, "\n"); other != "" && strings.HasSuffix(heading, string(other)) {
+				continue
+			}
+			for _, lines := range indented.FindAllString(part, -1) {
+				s.blocks = append(s.blocks, readBlock(t, lines))
+			}
 		}
 		sections = append(sections, s)
 	}
@@ -126,29 +142,45 @@ func TestPageShowsTheFiles(t *testing.T) {
 	}
 }
 
+// separator matches the shell's ways to put several commands on one line, except a pipe.
+var separator = regexp.MustCompile(`;|&&|\|\|`)
+
 func TestRollOutIsShort(t *testing.T) {
-	const limit = 32
-	sections, count := readPage(t), 0
-	for index, title := range map[int]string{moveSection: "Send the clients", rollOutEnd - 1: "Move the applications", upgradeSection: "Upgrade"} {
-		if !strings.Contains(sections[index].title, title) {
-			t.Fatalf("section %d is %q, want %q", index, sections[index].title, title)
+	const limit = 24
+	for _, choice := range []choice{allBrokers, newBrokers} {
+		sections, count := readPage(t, choice), 0
+		for index, title := range map[int]string{moveSection: "Send the clients", rollOutEnd - 1: "Move the applications", upgradeSection: "Upgrade"} {
+			if !strings.Contains(sections[index].title, title) {
+				t.Fatalf("section %d is %q, want %q", index, sections[index].title, title)
+			}
 		}
-	}
-	for _, s := range sections[:rollOutEnd] {
-		for _, c := range slices.Concat(s.blocks...) {
-			count += map[string]int{"laptop": 1, "kafka1": 1, "each": 3}[c.prompt]
+		var last string
+		for _, s := range sections[:rollOutEnd] {
+			for _, c := range slices.Concat(s.blocks...) {
+				if strings.Contains(c.script, "; do") {
+					t.Errorf("this loop hides commands: %s", c.script)
+				}
+				n := len(separator.Split(c.script, -1))
+				if c.prompt == "each" {
+					n *= 3
+				}
+				count, last = count+n, c.script
+			}
 		}
-	}
-	t.Logf("%d commands", count)
-	if count > limit {
-		t.Errorf("it takes %d commands until kcoord coordinates, want at most %d", count, limit)
+		t.Logf("%s: %d commands", choice, count)
+		if !strings.HasPrefix(last, "kcoord groups take") {
+			t.Errorf("the roll-out on %s ends with %s, want the take of the groups", choice, last)
+		}
+		if count > limit {
+			t.Errorf("with sidecars on %s, it takes %d commands until kcoord coordinates, want at most %d", choice, count, limit)
+		}
 	}
 }
 
 func TestEachPromptIsRun(t *testing.T) {
 	for _, file := range []string{page, brokersPage} {
 		count := 0
-		for _, s := range readSections(t, file) {
+		for _, s := range readSections(t, read(t, file), "") {
 			for _, b := range s.blocks {
 				for _, commands := range b.byPrompt() {
 					count += len(commands)

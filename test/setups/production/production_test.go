@@ -25,24 +25,57 @@ func TestMain(m *testing.M) { rig.Main(m) }
 // commandLimit lets kcoord wait give up by itself.
 const commandLimit = 11 * time.Minute
 
-func TestPage(t *testing.T) {
+// TestPageOnAllBrokers follows the page with its example, whose one listener serves clients and replication.
+func TestPageOnAllBrokers(t *testing.T) {
 	prepare(t)
 	rig.Isolate(t, func(network *rig.Network) {
-		o, sections := newOperator(t, network, example), readPage(t)
-		o.workload = startWorkload(t, o.site)
-		o.rollOut(sections[:rollOutEnd])
-		o.checkRenewal()
-		o.follow(sections[rollOutEnd:upgradeSection])
-		o.checkMetrics()
-		o.checkStrangers()
-		o.fetchPackage("new/kcoord.deb")
-		o.follow(sections[upgradeSection : upgradeSection+1])
-		o.checkUpgrade()
-		o.checkEarlyRemoval()
-		o.follow(sections[upgradeSection+1:])
-		o.run(o.site.machines[0], command{script: "kafka-acls.sh $ADMIN --list --principal User:kcoord", output: "ACLs for principal `User:kcoord`"})
-		o.workload.finish()
+		o := newOperator(t, network, example)
+		o.followPage(func() {
+			o.checkRenewal()
+			o.checkMetrics()
+			o.checkStrangers()
+			o.checkEarlyRemoval()
+			o.checkManagedFile()
+		})
 	})
+}
+
+// TestPageOnNewBrokers adds three brokers to a cluster that replicates over a secured listener of its own.
+func TestPageOnNewBrokers(t *testing.T) {
+	c := twoListeners
+	c.choice = newBrokers
+	c.differences = slices.Concat(c.differences, elsewhere, []string{"INTERNAL:PLAINTEXT", "INTERNAL:SASL_SSL"})
+	c.settings = `ssl.truststore.type=PEM
+ssl.truststore.location=/etc/kafka/ca.crt
+sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
+listener.name.internal.sasl.enabled.mechanisms=SCRAM-SHA-512
+listener.name.internal.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=broker password=broker;
+`
+	prepare(t)
+	rig.Isolate(t, func(network *rig.Network) {
+		o := newOperator(t, network, c)
+		o.expectSame("the existing brokers", o.describeExisting, func() {
+			o.followPage(func() {
+				o.checkPlacement()
+				o.checkManagedFile()
+			})
+		})
+	})
+}
+
+// followPage follows the whole page. It calls meanwhile before it removes kcoord.
+func (o *operator) followPage(meanwhile func()) {
+	sections := readPage(o.t, o.site.choice)
+	o.workload = startWorkload(o.t, o.site)
+	o.rollOut(sections[:rollOutEnd])
+	o.fetchPackage("new/kcoord.deb")
+	o.expectNoDisturbance(func() { o.follow(sections[rollOutEnd : upgradeSection+1]) }) // with the kill of the leader
+	o.checkUpgrade()
+	meanwhile()
+	o.checkCoordination()
+	o.follow(sections[upgradeSection+1:])
+	o.run(o.site.machines[0], command{script: "kafka-acls.sh $ADMIN --list --principal User:kcoord", output: "ACLs for principal `User:kcoord`"})
+	o.workload.finish()
 }
 
 // operator types the commands of the page.
@@ -85,19 +118,34 @@ func (o *operator) follow(sections []section) {
 	}
 }
 
-// rollOut follows the last sections of the roll-out. Then kcoord must coordinate, and no client may get around it.
+// rollOut follows the last sections of the roll-out.
 func (o *operator) rollOut(sections []section) {
 	o.follow(sections)
+	o.checkCoordination()
+}
+
+// checkCoordination checks that kcoord coordinates, that it has the brokers' ports, and that the brokers verify transactional writes.
+func (o *operator) checkCoordination() {
 	o.run(o.site.machines[0], command{script: "kcoord status", output: "…Groups 2 at kcoord, 0…Txn ids 1 at kcoord, 0…Nothing needs attention."})
 	for _, m := range o.site.machines {
 		o.checkPorts(m)
 	}
+	for _, m := range o.site.brokers() {
+		if got := o.setting(m, verification); got != "true" {
+			o.t.Errorf("%s has %s=%s", m.name, verification, got)
+		}
+	}
 }
 
-// checkPorts connects from another address to each port on which a process of the machine listens. Only kcoord may answer,
-// and the broker on its ports for brokers and controllers.
+const verification = "transaction.partition.verification.enable"
+
+// checkPorts connects from another address to each port on which a process of the machine listens. Only kcoord and Kafka's
+// controller may answer.
 func (o *operator) checkPorts(m *machine) {
-	want := map[string]string{"9090": "java", "9091": "java", "9095": "kcoord", "9096": "kcoord"}
+	want := map[string]string{o.site.replication: "kcoord", "9095": "kcoord", "9096": "kcoord"}
+	if slices.Contains(o.site.existing, m) {
+		want[o.site.controller] = "java"
+	}
 	for _, l := range o.site.listeners {
 		want[l.port] = "kcoord"
 	}
@@ -118,13 +166,11 @@ func (o *operator) checkRenewal() {
 	const script = "sudo cat /etc/kcoord/kcoord.yaml /etc/kcoord/*.properties; sudo systemctl show --property InvocationID kcoord kafka"
 	m := o.site.machines[0]
 	state := func() string { return rig.Output(o.t, m.command(o.t.Context(), "sudo sh -c '"+script+"'")) }
-	before := state()
-	o.run(nil, command{script: "./certificates.sh kafka1.example.com; scp kafka1.pem kafka1:", output: "…"})
-	o.run(m, command{script: "sudo kcoord init --yes", output: "…"})
-	o.run(m, command{script: "sudo cmp kafka1.pem /etc/kcoord/node.pem"})
-	if after := state(); after != before {
-		o.t.Errorf("a second kcoord init has changed\n%s\nto\n%s", before, after)
-	}
+	o.expectSame("kcoord's settings and processes", state, func() {
+		o.run(nil, command{script: "./certificates.sh kafka1.example.com; scp kafka1.pem kafka1:", output: "…"})
+		o.run(m, command{script: "sudo kcoord init --yes", output: "…"})
+		o.run(m, command{script: "sudo cmp kafka1.pem /etc/kcoord/node.pem"})
+	})
 }
 
 // machinesOf returns nil for the laptop.
@@ -211,13 +257,18 @@ func prepare(t *testing.T) {
 	reports.Command(t)
 
 	dir := t.TempDir()
-	binary := filepath.Join(dir, "kcoord-linux-"+runtime.GOARCH)
-	rig.Output(t, exec.Command("cp", rig.Executable(t), binary))
 	for version, file := range map[string]string{"1.0.0": "kcoord.deb", newerVersion: "new/kcoord.deb"} {
-		rig.Check(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, file)), 0o755))
-		cmd := exec.Command("scripts/package-linux.sh", version, binary, filepath.Join(dir, file))
-		cmd.Dir = "../../.."
-		rig.Output(t, cmd)
+		writePackage(t, "../../..", rig.Executable(t), version, filepath.Join(dir, file))
 	}
 	t.Setenv(packagesVariable, dir)
+}
+
+// writePackage packs a program with the script and the units in the folder source.
+func writePackage(t *testing.T, source, program, version, file string) {
+	binary := filepath.Join(t.TempDir(), "kcoord-linux-"+runtime.GOARCH)
+	rig.Output(t, exec.Command("cp", program, binary))
+	rig.Check(t, os.MkdirAll(filepath.Dir(file), 0o755))
+	cmd := exec.Command("scripts/package-linux.sh", version, binary, file)
+	cmd.Dir = source
+	rig.Output(t, cmd)
 }

@@ -9,10 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
@@ -21,11 +24,13 @@ import (
 type site struct {
 	cluster
 	t        *testing.T
-	keys     string // the folder with the authority of the brokers, and with the certificates of brokers and clients
-	machines []*machine
-	spare    *machine // kafka4, which is off at first
-	laptop   string   // the folder in which its commands run
-	programs string   // the laptop's folder with scp
+	keys     string     // the folder with the authority of the brokers, and with the certificates of brokers and clients
+	machines []*machine // kafka1 to kafka3, which get the sidecars
+	existing []*machine // those whose brokers run before the page begins
+	spare    *machine   // kafka4, which is off at first. With sidecars on new brokers, it is an existing one
+	admin    *kadm.Client
+	laptop   string // the folder in which its commands run
+	programs string // the laptop's folder with scp
 }
 
 // tools has the classes of the scripts in Kafka's folder bin.
@@ -45,17 +50,21 @@ const brokerUnit = `[Service]
 User=kafka
 StateDirectory=kafka
 ExecStartPre=sh -c 'test -e /var/lib/kafka/meta.properties || kafka-storage.sh format -t AAAAAAAAAAAAAAAAAAAAAQ -c /etc/kafka/server.properties \
-  --add-scram SCRAM-SHA-512=[name=admin,password=admin] --add-scram SCRAM-SHA-512=[name=shop,password=shop]'
+  --add-scram SCRAM-SHA-512=[name=admin,password=admin] --add-scram SCRAM-SHA-512=[name=shop,password=shop] \
+  --add-scram SCRAM-SHA-512=[name=broker,password=broker]'
 ExecStart=kafka-server-start.sh /etc/kafka/server.properties
 SuccessExitStatus=143
 Restart=on-failure
+[Install]
+WantedBy=multi-user.target
 `
 
 // keyStores writes the authority ca.crt, a key store for each host in its arguments, and a certificate for each user.
 const keyStores = `new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
 $new -subj /CN=kafka-ca -keyout ca.key -out ca.crt
 for host; do
-  $new -subj /CN=$host -CA ca.crt -CAkey ca.key -keyout key -out crt -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:$host
+  $new -subj /CN=$host -CA ca.crt -CAkey ca.key -keyout key -out crt -addext basicConstraints=CA:FALSE \
+    -addext subjectAltName=DNS:$host,DNS:kafka.example.com
   openssl pkcs12 -export -inkey key -in crt -out $host.p12 -passout pass:KEYSTORE_PASSWORD
 done
 for user in admin shop kcoord; do
@@ -76,28 +85,55 @@ done
 cp "${paths[@]}" && chown -R --reference="${paths[-1]}" "${paths[-1]}"
 `
 
-// startSite boots three machines, and waits for their brokers.
+// bootstrapHost is the page's name for the cluster. It leads to the first existing broker.
+const bootstrapHost = "kafka.example.com"
+
+// startSite boots the machines, and waits for the existing brokers.
 func startSite(t *testing.T, network *rig.Network, c cluster) *site {
 	s := &site{cluster: c, t: t, keys: t.TempDir(), laptop: t.TempDir(), programs: t.TempDir()}
 	write(t, filepath.Join(s.programs, "scp"), scp)
 	names := "127.0.0.1 localhost\n"
 	keys := exec.Command("sh", "-ec", keyStores, "sh")
-	for number := 1; number <= 4; number++ {
+	var all []*machine
+	for id := int32(1); id <= 6; id++ {
 		h := network.AddHost()
-		m := &machine{name: fmt.Sprint("kafka", number), ip: h.IP, network: h}
-		s.machines, keys.Args = append(s.machines, m), append(keys.Args, m.host())
+		m := &machine{id: id, name: fmt.Sprint("kafka", id), ip: h.IP, network: h}
+		all, keys.Args = append(all, m), append(keys.Args, m.host())
 		names += fmt.Sprintln(m.ip, m.host(), m.name)
 	}
-	s.machines, s.spare, keys.Dir = s.machines[:3], s.machines[3], s.keys
+	s.machines, s.existing, s.spare, keys.Dir = all[:3], all[:3], all[3], s.keys
+	if c.choice == newBrokers {
+		s.existing = all[3:]
+	}
 	rig.Output(t, keys)
-	write(t, filepath.Join(keys.Dir, "hosts"), names)
+	write(t, filepath.Join(keys.Dir, "hosts"), names+fmt.Sprintln(s.existing[0].ip, bootstrapHost))
 	rig.Output(t, exec.Command("mount", "--bind", filepath.Join(keys.Dir, "hosts"), "/etc/hosts")) // only in the test's namespace
 
-	for _, m := range s.machines {
+	for _, m := range s.existing {
 		s.boot(m, s.filesOf(m))
 	}
+	if c.choice == newBrokers {
+		for _, m := range s.machines {
+			s.bootEmpty(m)
+		}
+	}
+	s.admin = kadm.NewClient(s.connect("admin"))
 	rig.Retry(t, "the brokers", s.checkBrokers)
 	return s
+}
+
+// connect returns a client of a user for the first listener.
+func (s *site) connect(user string) *kgo.Client {
+	seeds := s.addresses(s.listeners[0])
+	return rig.Address(seeds[0]).Franz(s.t, append(s.listeners[0].franzLogin(s.t, user, s.keys), kgo.SeedBrokers(seeds...), kgo.UnknownTopicRetries(-1))...)
+}
+
+// brokers returns the machines whose brokers run after the roll-out.
+func (s *site) brokers() []*machine {
+	if s.choice == newBrokers {
+		return slices.Concat(s.machines, s.existing)
+	}
+	return s.machines
 }
 
 func (s *site) boot(m *machine, files map[string]string) {
@@ -110,9 +146,6 @@ func (s *site) boot(m *machine, files map[string]string) {
 func (s *site) bootEmpty(m *machine) {
 	files := s.filesOf(m)
 	delete(files, brokerStart)
-	if m == s.spare {
-		files["/etc/kafka/server.properties"] += "process.roles=broker\nlisteners=CLIENT://:9093,INTERNAL://:9091\n"
-	}
 	s.boot(m, files)
 }
 
@@ -121,9 +154,8 @@ const brokerStart = "/etc/systemd/system/multi-user.target.d/broker.conf"
 
 // filesOf returns the files that a machine has before the page begins.
 func (s *site) filesOf(m *machine) map[string]string {
-	settings := s.adapt(read(s.t, "testdata/server.properties") + s.settings)
 	files := map[string]string{
-		s.adapt("/etc/kafka/server.properties"):      strings.ReplaceAll(settings, "NUMBER", strings.TrimPrefix(m.name, "kafka")),
+		s.adapt("/etc/kafka/server.properties"):      s.settingsOf(m),
 		s.adapt("/etc/systemd/system/kafka.service"): s.adapt(brokerUnit),
 		brokerStart:                       s.adapt("[Unit]\nWants=kafka.service\n"),
 		"/home/operator/admin.properties": read(s.t, rig.WriteProperties(s.t, s.listeners[0].javaLogin("", "admin", "/home/operator"))),
@@ -141,6 +173,25 @@ func (s *site) filesOf(m *machine) map[string]string {
 	return files
 }
 
+// controllerEntry matches the controller's part of listeners and advertised.listeners.
+var controllerEntry = regexp.MustCompile(`,CONTROLLER://.*`)
+
+// settingsOf returns the file of a machine's broker. Only the existing brokers are also controllers.
+func (s *site) settingsOf(m *machine) string {
+	var voters []string
+	for _, c := range s.existing {
+		voters = append(voters, fmt.Sprintf("%d@%s:%s", c.id, c.host(), s.controller))
+	}
+	text := s.adapt(read(s.t, "testdata/"+s.file) + s.settings)
+	if !slices.Contains(s.existing, m) {
+		text = controllerEntry.ReplaceAllString(strings.Replace(text, "broker,controller", "broker", 1), "")
+		if s.choice == newBrokers {
+			text += "cordoned.log.dirs=*\n"
+		}
+	}
+	return strings.NewReplacer("NUMBER", fmt.Sprint(m.id), "VOTERS", strings.Join(voters, ",")).Replace(text)
+}
+
 // onLaptop returns a shell that runs a script outside the machines.
 func (s *site) onLaptop(ctx context.Context, script string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
@@ -148,25 +199,22 @@ func (s *site) onLaptop(ctx context.Context, script string) *exec.Cmd {
 	return cmd
 }
 
-// addresses returns those of a listener on all machines.
+// addresses returns those of a listener at the existing brokers.
 func (s *site) addresses(l listener) (all []string) {
-	for _, m := range s.machines {
+	for _, m := range s.existing {
 		all = append(all, m.host()+":"+l.port)
 	}
 	return all
 }
 
-// checkBrokers returns an error until all brokers have joined the cluster.
+// checkBrokers returns an error until the existing brokers have joined the cluster.
 func (s *site) checkBrokers() error {
-	resp, err := rig.Ask[*kmsg.MetadataResponse](s.direct(), &kmsg.MetadataRequest{Version: 4})
-	if err == nil && len(resp.Brokers) < len(s.machines) {
-		err = fmt.Errorf("the cluster has %d brokers", len(resp.Brokers))
+	brokers, err := s.admin.ListBrokers(s.t.Context())
+	if err == nil && len(brokers) < len(s.existing) {
+		err = fmt.Errorf("the cluster has %d brokers", len(brokers))
 	}
 	return err
 }
-
-// direct returns an address that needs no login, and that never leads to kcoord.
-func (s *site) direct() rig.Address { return rig.Address(s.machines[0].host() + ":9091") }
 
 func write(t *testing.T, file, text string) {
 	t.Helper()

@@ -44,7 +44,7 @@ func (o *operator) checkStrangers() {
 		t.Errorf("the admin API from another address: %v", err)
 	}
 	for _, v := range []access.Visitor{nobody, remote} {
-		o.expectRefusal(v, m.ip+":9093", listGroups)
+		o.expectRefusal(v, m.ip+":"+o.site.listeners[0].port, listGroups)
 		o.expectRefusal(v, m.ip+":9096", describeCluster)
 		o.expectRefusal(v, m.ip+":9096", greetAsNode)
 	}

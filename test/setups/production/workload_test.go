@@ -4,10 +4,8 @@ package production
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,8 +13,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
@@ -52,12 +51,11 @@ func describeApps(s *site) (billing, reports apps.App) {
 }
 
 func startWorkload(t *testing.T, s *site) *workload {
-	w := &workload{t: t, invoices: txnworker.Topic{Broker: string(s.direct()), Name: "invoices", Partitions: partitions}}
-	orders := w.invoices
-	orders.Name = "orders"
-	for _, topic := range []txnworker.Topic{orders, w.invoices} {
-		rig.Retry(t, "the topic "+topic.Name, func() error { return topic.Create(t.Context(), int32(len(s.machines))) })
-	}
+	w := &workload{t: t, invoices: txnworker.Topic{
+		Broker: s.addresses(s.listeners[0])[0], Name: "invoices", Partitions: partitions, Login: s.listeners[0].franzLogin(t, "admin", s.keys),
+	}}
+	s.createTopic("orders")
+	s.createTopic("invoices")
 	grantRights(t, s)
 
 	w.startOrders(s)
@@ -67,35 +65,36 @@ func startWorkload(t *testing.T, s *site) *workload {
 	return w
 }
 
+// createTopic lets Kafka choose the brokers.
+func (s *site) createTopic(name string) {
+	rig.Retry(s.t, "the topic "+name, func() error {
+		_, err := s.admin.CreateTopic(s.t.Context(), partitions, 3, nil, name)
+		if errors.Is(err, kerr.TopicAlreadyExists) { // an earlier attempt has lost its response
+			return nil
+		}
+		return err
+	})
+}
+
 func grantRights(t *testing.T, s *site) {
 	rights := kadm.NewACLs().Allow("User:"+user).Topics("orders", "invoices").Groups("billing", "reports").TransactionalIDs("billing").
 		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead, kadm.OpWrite)
-	_, err := kadm.NewClient(s.direct().Franz(t)).CreateACLs(t.Context(), rights)
+	_, err := s.admin.CreateACLs(t.Context(), rights)
 	rig.Check(t, err)
-	for _, m := range s.machines {
-		client := kadm.NewClient(rig.Address(m.host() + ":9091").Franz(t))
+	client, request := s.connect("admin"), kmsg.NewPtrDescribeACLsRequest()
+	request.ResourceType, request.ResourcePatternType = kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourcePatternTypeAny
+	request.Principal, request.Operation, request.PermissionType = new("User:"+user), kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	for _, m := range s.existing {
 		rig.Await(t, "the rights at "+m.name, func() bool {
-			found, err := client.DescribeACLs(t.Context(), kadm.NewACLs().Allow("User:"+user).AllowHosts().TransactionalIDs().
-				ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny))
-			return err == nil && len(found[0].Described) > 0
+			found, err := request.RequestWith(t.Context(), client.Broker(int(m.id)))
+			return err == nil && len(found.Resources) > 0
 		})
 	}
 }
 
 // startOrders writes an order to each partition, five times a second.
 func (w *workload) startOrders(s *site) {
-	file, bootstrap := filepath.Join(s.keys, user+".pem"), s.addresses(s.listeners[0])
-	config := &tls.Config{RootCAs: x509.NewCertPool()}
-	config.RootCAs.AppendCertsFromPEM([]byte(read(w.t, filepath.Join(s.keys, "ca.crt"))))
-	options := []kgo.Opt{kgo.SeedBrokers(bootstrap...), kgo.UnknownTopicRetries(-1), kgo.DialTLSConfig(config)}
-	if s.listeners[0].protocol == "SSL" {
-		certificate, err := tls.LoadX509KeyPair(file, file)
-		rig.Check(w.t, err)
-		config.Certificates = []tls.Certificate{certificate}
-	} else {
-		options = append(options, kgo.SASL(scram.Auth{User: user, Pass: user}.AsSha512Mechanism()))
-	}
-	client := rig.Address(bootstrap[0]).Franz(w.t, options...)
+	client := s.connect(user)
 	w.stopOrders = rig.InBackground(w.t, func(ctx context.Context) {
 		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
 			for p := range int32(partitions) {
@@ -147,6 +146,28 @@ func (w *workload) committedBy(name, log string) (committed [partitions]int64) {
 		}
 	}
 	return committed
+}
+
+// expectNoRepeat fails the test if an application reads an order twice while do runs. Otherwise an application may read again
+// what it has not committed, for example after a rebalance.
+func (w *workload) expectNoRepeat(do func()) {
+	w.awaitProgress()
+	starts := map[*rig.Process]int{w.billing: len(w.billing.Log()), w.reports: len(w.reports.Log())}
+	do()
+	w.awaitProgress()
+	for name, app := range map[string]*rig.Process{"billing": w.billing, "reports": w.reports} {
+		seen := map[string]bool{}
+		for line := range strings.Lines(app.Log()[starts[app]:]) {
+			if strings.HasPrefix(line, "error: ") {
+				w.t.Logf("%s: %s", name, line)
+			}
+			if strings.HasPrefix(line, "read ") && seen[line] {
+				w.t.Errorf("%s has repeated: %s", name, line)
+				break
+			}
+			seen[line] = true
+		}
+	}
 }
 
 // finish lets the applications reach the last order, and checks that each order has one invoice.
