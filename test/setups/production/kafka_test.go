@@ -27,6 +27,7 @@ func (o *operator) expectSame(what string, describe func() string, do func()) {
 }
 
 // expectNoDisturbance fails the test if do restarts a broker, moves a partition's leader, or makes an application repeat an order.
+// No shutdown of kcoord may run into its timeout.
 func (o *operator) expectNoDisturbance(do func()) {
 	o.electPreferredLeaders()
 	o.expectSame("the brokers' processes or the partitions' leaders", func() (text string) {
@@ -38,6 +39,11 @@ func (o *operator) expectNoDisturbance(do func()) {
 		}
 		return text
 	}, func() { o.workload.expectNoRepeat(do) })
+	for _, m := range o.site.machines {
+		if log := rig.Output(o.t, m.command(o.t.Context(), "sudo journalctl -u kcoord -o cat")); strings.Contains(log, "shutdown.timeout.ms had passed") {
+			o.t.Errorf("a restart of kcoord on %s has waited for a request that could not end", m.name)
+		}
+	}
 }
 
 // electPreferredLeaders spreads the leaders over the brokers again. Otherwise Kafka would do that at a time of its own.

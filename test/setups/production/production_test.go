@@ -126,7 +126,7 @@ func (o *operator) rollOut(sections []section) {
 
 // checkCoordination checks that kcoord coordinates, that it has the brokers' ports, and that the brokers verify transactional writes.
 func (o *operator) checkCoordination() {
-	o.run(o.site.machines[0], command{script: "kcoord status", output: "…Groups 2 at kcoord, 0…Txn ids 1 at kcoord, 0…Nothing needs attention."})
+	o.awaitStatus(o.site.machines[0], coordinates)
 	for _, m := range o.site.machines {
 		o.checkPorts(m)
 	}
@@ -137,7 +137,11 @@ func (o *operator) checkCoordination() {
 	}
 }
 
-const verification = "transaction.partition.verification.enable"
+const (
+	verification = "transaction.partition.verification.enable"
+	// coordinates is the status after the roll-out. Right after a take or an election, kcoord cannot yet judge the groups' lag.
+	coordinates = "…Groups 2 at kcoord, 0…Txn ids 1 at kcoord, 0…Nothing needs attention."
+)
 
 // checkPorts connects from another address to each port on which a process of the machine listens. Only kcoord and Kafka's
 // controller may answer.

@@ -59,7 +59,7 @@ func TestFromRelease(t *testing.T) {
 			))
 		})
 		o.checkUpgrade()
-		o.run(first, command{script: "kcoord status", output: "…Groups 2 at kcoord, 0…Txn ids 1 at kcoord, 0…Nothing needs attention."})
+		o.awaitStatus(first, coordinates)
 
 		o.follow(onEach(
 			command{script: "sudo systemctl restart kafka"},
