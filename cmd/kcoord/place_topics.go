@@ -122,15 +122,16 @@ func (p *placeTopicsCommand) goal(ctx context.Context, site *check.Site, admin *
 		return goal, errors.New("--back must ask kcoord whether it still owns groups: set admin in the sidecar's settings, and restart it")
 	}
 	err = admin.StreamAPI(ctx, func(ctx context.Context, api cli.API) error {
+		warnings, err := checkOwnsNothing(ctx, api)
+		if err != nil {
+			return err
+		}
+		cli.PrintWarnings(warnings)
 		status, err := cli.Call(ctx, api.DescribeStatus, &adminpb.DescribeStatusRequest{})
 		if err != nil {
 			return err
 		}
-		if goal, err = site.WithoutSidecars(status); err != nil {
-			return err
-		}
-		warnings, err := checkOwnsNothing(ctx, api)
-		cli.PrintWarnings(warnings)
+		goal, err = site.WithoutSidecars(status)
 		return err
 	})
 	return goal, err
