@@ -19,7 +19,8 @@
 // # What replaces the brokers' verification
 //
 // A broker verifies nothing with transaction.partition.verification.enable=false and Produce 11 or earlier. This list shows
-// each check that Kafka 4.4.0 makes with verification on, and what kcoord does in its place:
+// each check that Kafka 4.4.0 makes with verification on, and what kcoord does in its place. kcoord makes these checks even if the
+// broker verifies, because its markers must wait for the records in flight:
 //
 //   - ReplicaManager asks the coordinator whether the producer id and the epoch are current, and whether the ongoing transaction
 //     has the partition. ProduceChecker asks the same with txn.BeginWrite.

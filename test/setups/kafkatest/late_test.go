@@ -77,3 +77,26 @@ func TestLateRecord(t *testing.T) {
 		})
 	}
 }
+
+// TestLateRecordWithVerification is like TestLateRecord, but the broker asks kcoord about the record. So the record is refused,
+// and the producer keeps its epoch.
+func TestLateRecordWithVerification(t *testing.T) {
+	for name, version := range map[string]rig.TransactionVersion{"v1": rig.V1, "mixed": rig.Mixed} {
+		t.Run(name, func(t *testing.T) {
+			s := startSidecarOf(t, verifyingBroker().For(t))
+			topic := s.newTopic("records")
+			p := rig.Alone(s.Node).NewProducer(name, version)
+			p.Write(topic.Name, "one")
+			record := s.toBroker.Hold(kmsg.Produce.Int16())
+			if p.WriteOnce(s.Address, topic.Name, "two") == nil {
+				t.Fatal("the record is acknowledged")
+			}
+			p.Abort()
+			expectCommitted(t, topic) // waits for the marker
+			record.Arrive()
+			p.Write(topic.Name, "three")
+			p.Commit()
+			expectCommitted(t, topic, "three")
+		})
+	}
+}

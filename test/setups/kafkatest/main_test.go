@@ -38,6 +38,15 @@ var sharedBroker = sync.OnceValue(func() *rig.Broker {
 	return b
 })
 
+// verifyingBroker is like sharedBroker, but verifies transactions through its sidecar.
+var verifyingBroker = sync.OnceValue(func() *rig.Broker {
+	b := rig.NewBrokers(rig.Shared(), 1, quickSettings)[0]
+	b.Client.Advertised = freeport.Address()
+	b.Settings["inter.broker.listener.name"], b.Settings[rig.Verification] = b.Client.Name, "true"
+	b.Start()
+	return b
+})
+
 // sidecar is a test's own kcoord in front of the shared broker.
 type sidecar struct {
 	*rig.Node
@@ -49,7 +58,11 @@ type sidecar struct {
 // startSidecar starts kcoord with an empty data folder. It must shut down cleanly after the test.
 func startSidecar(t *testing.T) *sidecar {
 	t.Helper()
-	b := sharedBroker().For(t)
+	return startSidecarOf(t, sharedBroker().For(t))
+}
+
+func startSidecarOf(t *testing.T, b *rig.Broker) *sidecar {
+	t.Helper()
 	s := &sidecar{Node: rig.NewSidecar(b, nil), t: t, broker: b, toBroker: lateproxy.Start(t, b.Client.Address)}
 	s.Settings["upstream"] = s.toBroker.Addr()
 	s.Flags = []string{"--properties", b.PropertiesFile()}

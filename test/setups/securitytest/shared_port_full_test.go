@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
@@ -245,4 +246,77 @@ func TestFromOwnPortToSharedPort(t *testing.T) {
 	}
 	s.expect(s.all[0], "Nothing needs attention", true, "status")
 	finish()
+}
+
+// TestPortForReplicationIsTakenLater begins with the latest release, whose sidecars have only the clients' ports.
+func TestPortForReplicationIsTakenLater(t *testing.T) {
+	s := newMachines(t)
+	release := rig.BuildRelease(t, rig.LatestRelease)
+	for _, m := range s.all {
+		m.sharePort()
+		m.node.Executable = release
+		m.broker.Client.Address, m.broker.Client.Protocol = m.loopback, "SASL_PLAINTEXT"
+	}
+	s.start()
+	finish := s.copyRecords()
+	s.awaitCommits("at the start")
+	s.move("take")
+	restartNode := func(m machine) {
+		m.node.Stop()
+		if strings.Contains(m.node.Log(), "shutdown.timeout.ms had passed") {
+			t.Errorf("%s has waited for a request that could not end", m.node)
+		}
+		m.node.Start()
+		m.node.AwaitReady()
+	}
+
+	for _, m := range s.all {
+		m.node.Executable = ""
+		m.node.Settings = rig.Merge(m.node.Settings, rig.Settings{
+			"listeners": fmt.Sprintf("CLIENT://%s,INTERNAL://%s", m.public, m.broker.Direct), "listener.security.protocol.map": "CLIENT:SASL_SSL,INTERNAL:PLAINTEXT",
+			"listener.name.internal.upstream": freeport.Address(), "listener.name.internal.upstream.security.protocol": "PLAINTEXT",
+		})
+		restartNode(m)
+		s.awaitReady(m, fmt.Sprint("The broker still has the port ", m.broker.Direct))
+		s.expect(s.all[2], "Nothing needs attention", true, "status")
+	}
+	s.move("give-back")
+	s.setVerification("true")
+	s.expect(s.all[0], "still has the port of the listener INTERNAL", false, "txns", "take", "billing", "--dry-run")
+	s.setVerification("false")
+	s.move("take")
+
+	for _, m := range s.all {
+		m.broker.Listeners()["INTERNAL"].Address = m.node.Settings["listener.name.internal.upstream"]
+		m.restartBroker(m.loopback, "SASL_PLAINTEXT")
+		s.awaitReady(m, "Ready")
+		s.expect(m, "Nothing needs attention", true, "status")
+	}
+	s.setVerification("true")
+	for _, m := range s.all {
+		restartNode(m)
+		s.awaitCommits(fmt.Sprint("after the restart of ", m.node))
+	}
+	s.move("give-back")
+	s.move("take")
+	s.expect(s.all[0], "Nothing needs attention", true, "status")
+	finish()
+}
+
+// setVerification waits until all brokers use the value.
+func (s *machines) setVerification(value string) {
+	admin := kadm.NewClient(s.all[0].broker.Direct.Franz(s.t))
+	defer admin.Close()
+	await(s.t, "the new setting", func(ctx context.Context) error {
+		if _, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: rig.Verification, Value: &value}}); err != nil {
+			return err
+		}
+		all, err := admin.DescribeBrokerConfigs(ctx, 1, 2, 3)
+		for _, broker := range all {
+			if !slices.ContainsFunc(broker.Configs, func(c kadm.Config) bool { return c.Key == rig.Verification && c.MaybeValue() == value }) {
+				return fmt.Errorf("broker %s lacks it", broker.Name)
+			}
+		}
+		return err
+	})
 }
