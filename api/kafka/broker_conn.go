@@ -84,7 +84,7 @@ func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 // reveals its identity only after the login.
 func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
-	if c.software.Name != upstream.SoftwareName && !c.claimsToBeBroker() { // transaction markers and replication must not wait behind clients
+	if c.software.Name != upstream.SoftwareName && !c.mayBeBroker() { // transaction markers and replication must not wait behind clients
 		leave, err := c.port.dials.enter(c.srv.stop, c.done)
 		if err != nil {
 			return nil, g, err

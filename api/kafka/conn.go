@@ -65,8 +65,9 @@ type conn struct {
 	keepAliveTimer atomic.Pointer[time.Timer]
 	keptAliveAt    time.Time // when keepAlive last ran, or else the time of the first dial; keepAliveIsDue guards it like a lock
 
-	isSpare        bool        // the connection is beyond the limits for clients (see takeSpare); used by the reader
-	isProvenBroker atomic.Bool // see checkIsBroker
+	isSpare        bool         // the connection is beyond the limits for clients (see takeSpare); used by the reader
+	peerKind       atomic.Int32 // see notePeer
+	isProvenBroker atomic.Bool  // see checkIsBroker
 
 	workarounds workarounds.Conn
 	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, because the client seemed to hang; see wake

@@ -16,12 +16,13 @@ import (
 // must have the right CLUSTER_ACTION too.
 
 // peer is the kind of process at the other end of a connection. A pending request of one kind may need the later kinds.
-type peer int
+type peer int32
 
 const (
-	peerClient  peer = iota
-	peerBroker       // verifies transactions, writes markers or share state, or talks to a controller with ZooKeeper
-	peerReplica      // fetches records for a follower
+	peerUnknown peer = iota // has sent no client id yet; brokers send none during a SASL login
+	peerClient
+	peerBroker  // verifies transactions, writes markers or share state, or talks to a controller with ZooKeeper
+	peerReplica // fetches records for a follower
 )
 
 var (
@@ -30,24 +31,45 @@ var (
 )
 
 // peerOf returns the kind of process that uses a client id.
-func peerOf(clientID string) peer {
+func peerOf(clientID []byte) peer {
 	switch {
-	case replicaID.MatchString(clientID):
+	case replicaID.Match(clientID):
 		return peerReplica
-	case brokerID.MatchString(clientID):
+	case brokerID.Match(clientID):
 		return peerBroker
 	}
 	return peerClient
 }
 
-// claimsToBeBroker reports whether the latest request that kcoord has read has a broker's client id. Only the reader may call it.
-func (c *conn) claimsToBeBroker() bool {
-	return c.srv.o.Layout != nil && peerOf(c.clientID) != peerClient
+// notePeer learns the kind of peer from the first request that has a client id, or is no part of a login.
+func (c *conn) notePeer(h *wire.Header) error {
+	if c.peer() != peerUnknown {
+		return nil
+	}
+	b, err := c.in.Peek(h.Size)
+	if err != nil {
+		return err
+	}
+	if id := b[wire.MinHeaderSize:]; len(id) > 0 || !isOfLogin(h) {
+		c.peerKind.Store(int32(peerOf(id)))
+	}
+	return nil
+}
+
+func (c *conn) peer() peer { return peer(c.peerKind.Load()) }
+
+func isOfLogin(h *wire.Header) bool {
+	return h.Key == kmsg.ApiVersions.Int16() || saslAPIs[kmsg.Key(h.Key)] != nil
+}
+
+// mayBeBroker reports whether a sidecar's connection has a broker's client id, or logs in without one as a broker does.
+func (c *conn) mayBeBroker() bool {
+	return c.srv.o.Layout != nil && (c.peer() > peerClient || c.peer() == peerUnknown && c.session != nil)
 }
 
 // checkIsBroker reports whether the connection may use the brokers' resources. Only the reader may call it.
 func (c *conn) checkIsBroker() (bool, error) {
-	if c.isProvenBroker.Load() || !c.claimsToBeBroker() || c.isStranger() {
+	if c.isProvenBroker.Load() || !c.mayBeBroker() || c.isStranger() {
 		return c.isProvenBroker.Load(), nil
 	}
 	isBroker, err := c.mayActAsBroker()
@@ -90,7 +112,7 @@ func (c *conn) moveToSpare() bool {
 	s := c.srv
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !c.claimsToBeBroker() || !s.takeSpare(c) {
+	if !c.mayBeBroker() || !s.takeSpare(c) {
 		return false
 	}
 	s.giveSockets(c)
@@ -102,12 +124,7 @@ func (c *conn) checkSpare(h *wire.Header) error {
 	if !c.isSpare || c.isProvenBroker.Load() {
 		return nil
 	}
-	b, err := c.in.Peek(h.Size)
-	if err != nil {
-		return err
-	}
-	c.setClientID(b[wire.MinHeaderSize:])
-	if key := kmsg.Key(h.Key); c.claimsToBeBroker() && (key == kmsg.ApiVersions || saslAPIs[key] != nil) {
+	if c.mayBeBroker() && isOfLogin(h) {
 		return nil
 	}
 	if isBroker, err := c.checkIsBroker(); isBroker || err != nil {
@@ -121,9 +138,7 @@ func (c *conn) checkSpare(h *wire.Header) error {
 func (s *Server) drainInOrder(stop <-chan struct{}) {
 	var byPeer [peerReplica + 1][]*conn
 	for _, c := range s.connections() {
-		c.mu.Lock()
-		kind := peerOf(c.client.ID)
-		c.mu.Unlock()
+		kind := max(c.peer(), peerClient)
 		byPeer[kind] = append(byPeer[kind], c)
 	}
 	for _, conns := range byPeer {

@@ -43,7 +43,7 @@ func TestPeerOf(t *testing.T) {
 		fetcherID: peerReplica, verifierID: peerBroker, "2": peerBroker, "broker-2-txn-marker-sender": peerBroker, "Persister-client-2": peerBroker,
 		"": peerClient, "producer-2": peerClient, "Orders-client-2": peerClient, "my-broker-2-fetcher-0": peerClient,
 	} {
-		if got := peerOf(id); got != want {
+		if got := peerOf([]byte(id)); got != want {
 			t.Errorf("%q: got %d, want %d", id, got, want)
 		}
 	}
@@ -54,6 +54,8 @@ func TestShutdownServesBrokersLast(t *testing.T) {
 	s := newTestServer(t, replyOK)
 	idle, producer, verifier, idleBroker, follower := s.client(), s.client(), s.client(), s.client(), s.client()
 	for c, id := range map[*client]string{idle: "", verifier: verifierID, idleBroker: "2", follower: fetcherID} {
+		c.sendAs("", 0, &kmsg.ApiVersionsRequest{}) // as in a broker's SASL login
+		c.raw()
 		c.askAs(id)
 	}
 	b := s.forwardTo()
@@ -126,6 +128,18 @@ func TestClientsCannotUseUpTheBrokersConnections(t *testing.T) {
 				t.Error("a broker has lost its place")
 			}
 		})
+	}
+}
+
+func TestBrokerLogsInWithoutClientID(t *testing.T) {
+	s := newListenerServer(t, &Listener{SASL: true, IsForReplication: func() bool { return true }}, replyOK, asSidecar,
+		func(o *Options) { o.MaxConnections, o.SpareConnections = -1, 2 })
+	for id, isAnswered := range map[string]bool{"": true, "producer-1": false} {
+		c := s.client()
+		c.sendAs(id, 0, &kmsg.ApiVersionsRequest{})
+		if _, _, err := c.raw(); (err == nil) != isAnswered {
+			t.Errorf("%q: %v", id, err)
+		}
 	}
 }
 

@@ -17,6 +17,9 @@ func (c *conn) request(n int) (err error) {
 	if err := c.header(&h, n); err != nil {
 		return err
 	}
+	if err := c.notePeer(&h); err != nil {
+		return err
+	}
 	if err := c.checkSpare(&h); err != nil {
 		return err
 	}
