@@ -133,20 +133,33 @@ func (f Facts) checkReplicas(topic string) error {
 
 // CheckVerification returns an error unless the requests with which brokers verify transactions reach kcoord.
 func (f Facts) CheckVerification() error {
-	all := distinct(slices.Concat(f.Live, f.Replicas[TransactionsTopic]))
-	coordinators := f.Replicas[TransactionsTopic]
-	hasDataBrokers := slices.ContainsFunc(all, func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
 	switch {
 	case f.IsStale:
 		return fmt.Errorf("the replicas of %s are unknown: %w", TransactionsTopic, f.Err)
-	case coordinators == nil && len(all) > 0 && !slices.ContainsFunc(all, func(broker int32) bool { return !f.reachesSidecar(broker) }):
-		coordinators = all // any broker can get a replica
-	default:
-		if err := f.checkReplicas(TransactionsTopic); err != nil {
-			return err
-		}
+	case f.needsTransactionsTopic():
+		return fmt.Errorf("the brokers have not created %s yet: repeat the command; if this lasts, check transaction.state.log.replication.factor, "+
+			"and grant kcoord's account Describe on all transactional ids", TransactionsTopic)
+	case f.lacksTransactionsTopic():
+		return f.checkInterBroker(f.Live)
 	}
-	for _, broker := range coordinators {
+	return cmp.Or(f.checkReplicas(TransactionsTopic), f.checkInterBroker(f.Replicas[TransactionsTopic]))
+}
+
+// lacksTransactionsTopic reports whether __transaction_state does not exist, and would have replicas only behind sidecars.
+func (f Facts) lacksTransactionsTopic() bool {
+	return f.Err == nil && f.Replicas[TransactionsTopic] == nil && !slices.ContainsFunc(f.Live, func(broker int32) bool { return !f.reachesSidecar(broker) })
+}
+
+// needsTransactionsTopic reports whether only the lack of __transaction_state keeps the verification from kcoord. Without that
+// topic, a broker has nobody to ask, and refuses all records of transactions.
+func (f Facts) needsTransactionsTopic() bool {
+	return f.lacksTransactionsTopic() && f.checkInterBroker(f.Live) == nil
+}
+
+// checkInterBroker fails unless the sidecars of some brokers get the verification, and pass it on.
+func (f Facts) checkInterBroker(brokers []int32) error {
+	hasDataBrokers := slices.ContainsFunc(f.Live, func(broker int32) bool { _, exists := f.Sidecars[broker]; return !exists })
+	for _, broker := range brokers {
 		_, isShared := f.Shared[broker]
 		switch l := ListenersOf(f.Settings[broker]); {
 		case len(l.Advertised) == 0:

@@ -32,7 +32,7 @@ func TestFacts(t *testing.T) {
 		"complete":                                   {func(*Facts) {}, nil, ""},
 		"offsets on a data broker":                   {func(f *Facts) { f.Replicas[OffsetsTopic] = []int32{1, 3} }, []int32{1}, ""},
 		"a replica that is down":                     {func(f *Facts) { f.Replicas[TransactionsTopic] = []int32{3, 9} }, []int32{9}, "broker 9 has a replica"},
-		"no such topic, and sidecars on all brokers": {func(f *Facts) { delete(f.Replicas, TransactionsTopic); f.Live = f.Live[2:] }, nil, ""},
+		"no such topic, and sidecars on all brokers": {func(f *Facts) { delete(f.Replicas, TransactionsTopic); f.Live = f.Live[2:] }, nil, "have not created"},
 		"an old sidecar beside data brokers":         {func(f *Facts) { f.Old = map[int32]bool{4: true} }, nil, ""},
 		"no topic of transactions":                   {func(f *Facts) { delete(f.Replicas, TransactionsTopic) }, nil, "are unknown"},
 		"unknown settings":                           {func(f *Facts) { delete(f.Settings, 4); f.HidesSettings = true }, nil, "listeners of broker 4 are unknown"},

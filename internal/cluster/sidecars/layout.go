@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
@@ -110,6 +111,7 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 	var placement Placement
 	var askedAt, firstFactsAt time.Time
 	brokerOf := map[int32]int32{}
+	createTopic := newTopicCreator(ctx, broker)
 	return func() {
 		if !errors.Is(placement.Err, kerr.TopicAuthorizationFailed) || time.Since(askedAt) >= layoutPause {
 			askedAt = time.Now()
@@ -132,7 +134,25 @@ func (l *Layout) newLook(ctx context.Context, broker cluster.RequestorFunc) func
 			isAnyUnnamed := len(nodes) == 0 || len(brokerOf) < len(nodes)
 			f.AwaitsSidecars = isAnyUnnamed && time.Since(firstFactsAt) < startDelay
 			l.setFacts(&f, detector.HasDataBrokers(time.Now(), f))
+			createTopic(f)
 		}
+	}
+}
+
+// newTopicCreator returns a function that makes the brokers create __transaction_state when they need it. Kafka creates that
+// topic at the first FindCoordinator for a transactional id, but kcoord answers that request itself for its own ids.
+//
+// Brokers log each failure, so the function tries again only after layoutPause, or with another number of brokers.
+func newTopicCreator(ctx context.Context, broker kmsg.Requestor) func(Facts) {
+	var triedAt time.Time
+	var triedWith int
+	return func(f Facts) {
+		if !f.needsTransactionsTopic() || len(f.Live) == triedWith && time.Since(triedAt) < layoutPause {
+			return
+		}
+		triedAt, triedWith = time.Now(), len(f.Live)
+		req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(entity.Txn), CoordinatorKey: cluster.ClientID, CoordinatorKeys: []string{cluster.ClientID}}
+		_, _ = req.RequestWith(ctx, broker) // the next facts show the result
 	}
 }
 

@@ -211,6 +211,34 @@ func TestTakeNeedsTheVerification(t *testing.T) {
 	}
 }
 
+func TestTopicOfTransactionsIsCreated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, requests := beside(), 0
+		create := newTopicCreator(t.Context(), cluster.RequestorFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+			requests += int(req.(*kmsg.FindCoordinatorRequest).CoordinatorType)
+			return req.ResponseKind(), nil
+		}))
+		for _, step := range []struct {
+			name   string
+			change func()
+			want   int
+		}{
+			{"one sidecar has all listeners", func() { takeAll(&f, 1) }, 0},
+			{"a broker has no sidecar", func() { takeAll(&f, 2); f.Live = []int32{1, 2, 3} }, 0},
+			{"one broker runs", func() { f.Live = []int32{1} }, 1},
+			{"nothing has changed", func() {}, 1},
+			{"two brokers run", func() { f.Live = []int32{1, 2} }, 2},
+			{"after a pause", func() { time.Sleep(layoutPause) }, 3},
+			{"the topic exists", func() { time.Sleep(layoutPause); f.Replicas[TransactionsTopic] = f.Live }, 3},
+		} {
+			step.change()
+			if create(f); requests != step.want {
+				t.Errorf("%s: %d requests, want %d", step.name, requests, step.want)
+			}
+		}
+	})
+}
+
 // settingsFunc is a cluster.Sender that answers only DescribeConfigs.
 type settingsFunc func(broker int32) (map[string]string, error)
 

@@ -104,9 +104,10 @@ func (s *workload) replaceVoter() {
 	s.repair()
 }
 
+// giveBackAndTake avoids the pattern ".*", which would also give new groups to the broker.
 func (s *workload) giveBackAndTake() {
-	s.Kcoord.Admin("groups", "give-back", ".*", "--yes")
+	s.Kcoord.Admin("groups", "give-back", "(?s).*", "--yes")
 	s.awaitApps(outageLimit)
 	s.logf("  take")
-	s.Kcoord.Admin("groups", "take", ".*", "--yes")
+	s.Kcoord.Admin("groups", "take", "(?s).*", "--yes")
 }

@@ -31,8 +31,8 @@ func TestCheckAddsTwoCoordinatorBrokers(t *testing.T) {
 	s.useSettingsOfManual()
 	s.Coordinators.Start()
 	out, err := s.check()
-	if commands := commandsIn(out); err == nil || commands != nil {
-		t.Errorf("before the sidecars run, the check passes or prints commands:\n%s", out)
+	if commands := commandsIn(out); err != nil || commands != nil {
+		t.Errorf("before the sidecars run, the check fails or prints commands:\n%s", out)
 	}
 	rig.Expect(t, unwrapped(out), "whether they have a sidecar: 3", "This sidecar does not respond")
 
