@@ -232,7 +232,8 @@ func TestTopicOfTransactionsIsCreated(t *testing.T) {
 			{"the topic exists", func() { time.Sleep(layoutPause); f.Replicas[TransactionsTopic] = f.Live }, 3},
 		} {
 			step.change()
-			if create(f); requests != step.want {
+			create(f)
+			if requests != step.want {
 				t.Errorf("%s: %d requests, want %d", step.name, requests, step.want)
 			}
 		}
