@@ -18,8 +18,6 @@ type initCommand struct {
 	CA    string   `name:"ca" placeholder:"FILE" help:"PEM file with the authority of the brokers' certificates."`
 
 	Account             string `placeholder:"NAME" help:"With SASL: the user of kcoord's account (default: kcoord)."`
-
-	BeforeBroker bool `hidden:""` // the broker's unit passes this flag before each start
 	AccountPasswordFile string `placeholder:"FILE" help:"With SASL: file with the account's password. Without it, the first run asks."`
 	AccountCertificate  string `placeholder:"FILE" help:"With mutual TLS: PEM file with the account's certificate and key."`
 
@@ -29,6 +27,8 @@ type initCommand struct {
 
 	QuorumPort int    `group:"Rarely needed:" placeholder:"PORT" help:"Port of the quorum, the same on all machines (default: 9096, unless the broker uses it)."`
 	ClusterID  string `group:"Rarely needed:" placeholder:"ID" help:"Id of the quorum, the same on all machines (default: kcoord)."`
+
+	BeforeBroker bool `hidden:""` // the broker's unit passes this flag before each start
 }
 
 // Help implements kong.HelpProvider.
