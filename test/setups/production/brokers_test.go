@@ -32,11 +32,11 @@ func TestChangingBrokers(t *testing.T) {
 		}
 		healthy(3, 0)
 
-		t.Log("A broker starts too early")
+		t.Log("A broker without a replica of the internal topics needs no sidecar")
 		o.site.bootEmpty(fourth)
 		o.run(fourth, command{script: "sudo systemctl start kafka"})
-		o.awaitStatus(second, "…Needs attention: - Clients can bypass kcoord at the brokers that have no sidecar: 4. kcoord check…")
-		p.await("KcoordBrokerWithoutSidecar pending 4")
+		o.awaitStatus(second, "…Brokers 4 in the cluster, no sidecar needed on 1,…Nothing needs attention.")
+		p.await("")
 		o.run(fourth, command{script: "sudo systemctl stop kafka"})
 
 		o.follow(sections[add : add+1])

@@ -40,16 +40,23 @@ func TestPageOnAllBrokers(t *testing.T) {
 	})
 }
 
-// TestPageOnNewBrokers adds three brokers to a cluster that replicates over a secured listener of its own.
+// TestPageOnNewBrokers adds three brokers to a cluster with two listeners for clients, and a secured one for replication.
 func TestPageOnNewBrokers(t *testing.T) {
 	c := twoListeners
 	c.choice = newBrokers
-	c.differences = slices.Concat(c.differences, elsewhere, []string{"INTERNAL:PLAINTEXT", "INTERNAL:SASL_SSL"})
+	c.differences = slices.Concat(c.differences, elsewhere, []string{
+		"INTERNAL:PLAINTEXT", "INTERNAL:SASL_SSL,OFFICE:SASL_PLAINTEXT",
+		"INTERNAL://:9091", "INTERNAL://:9091,OFFICE://0.0.0.0:7092",
+		"example.com:9091", "example.com:9091,OFFICE://kafkaNUMBER.example.com:7092",
+	})
+	c.listeners = []listener{{"9093", "SASL_SSL"}, {"7092", "SASL_PLAINTEXT"}}
 	c.settings = `ssl.truststore.type=PEM
 ssl.truststore.location=/etc/kafka/ca.crt
 sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
 listener.name.internal.sasl.enabled.mechanisms=SCRAM-SHA-512
 listener.name.internal.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=broker password=broker;
+listener.name.office.sasl.enabled.mechanisms=SCRAM-SHA-512
+listener.name.office.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 `
 	prepare(t)
 	rig.Isolate(t, func(network *rig.Network) {

@@ -65,6 +65,7 @@ func TestFromRelease(t *testing.T) {
 			command{script: "sudo systemctl restart kafka"},
 			wait,
 			command{script: `sudo sed -i '/^# kcoord has the ports/,$d' /etc/kafka/server.properties`},
+			command{script: "sudo rm /etc/kcoord/back.properties"},
 			command{script: "! sudo grep 127.0.0.1 /etc/kafka/server.properties"},
 		))
 		o.run(first, command{

@@ -92,11 +92,11 @@ func grantRights(t *testing.T, s *site) {
 	}
 }
 
-// startOrders writes an order to each partition, five times a second.
+// startOrders writes an order to each partition 40 times a second, so that a restart meets requests in flight.
 func (w *workload) startOrders(s *site) {
 	client := s.connect(user)
 	w.stopOrders = rig.InBackground(w.t, func(ctx context.Context) {
-		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
+		for tick := time.Tick(25 * time.Millisecond); ctx.Err() == nil; <-tick {
 			for p := range int32(partitions) {
 				client.Produce(w.t.Context(), &kgo.Record{Topic: "orders", Partition: p}, func(_ *kgo.Record, err error) {
 					if err != nil && w.t.Context().Err() == nil {
