@@ -97,10 +97,9 @@ func (s *testServer) onReplication(b accesstest.Broker) *client {
 func TestClientsCannotUseUpTheBrokersConnections(t *testing.T) {
 	ofBroker := accesstest.Allowing(func(string) bool { return true })
 	for name, limit := range map[string]func(*Options){
-		"max.connections":        func(o *Options) { o.MaxConnections = 1 },
-		"max.connections.per.ip": func(o *Options) { o.MaxConnectionsPerIP = 1 },
-		"no socket":              func(o *Options) { o.MaxSockets = 2 },
-		"one socket":             func(o *Options) { o.MaxSockets = 3 },
+		"max.connections": func(o *Options) { o.MaxConnections = 1 },
+		"no socket":       func(o *Options) { o.MaxSockets = 2 },
+		"one socket":      func(o *Options) { o.MaxSockets = 3 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestServer(t, replyOK, asSidecar, limit, func(o *Options) { o.SpareConnections = 2 })
@@ -129,6 +128,16 @@ func TestClientsCannotUseUpTheBrokersConnections(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Kafka refuses such a connection too.
+func TestBrokersGetNoSparePlaceBeyondTheLimitOfAnAddress(t *testing.T) {
+	ofBroker := accesstest.Allowing(func(string) bool { return true })
+	s := newTestServer(t, replyOK, asSidecar, func(o *Options) { o.MaxConnections, o.MaxConnectionsPerIP, o.SpareConnections = 1, 2, 5 })
+	if !s.onReplication(ofBroker).askAs("first") || !s.onReplication(ofBroker).askAs(fetcherID) {
+		t.Fatal("a connection within the limit is refused")
+	}
+	s.onReplication(ofBroker).closed()
 }
 
 func TestBrokerLogsInWithoutClientID(t *testing.T) {

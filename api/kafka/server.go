@@ -58,7 +58,7 @@ type Options struct {
 	Limits // the limits at the start; Server.Limit changes them later
 	// MaxSockets limits the sockets of clients and of their connections to brokers. 0: no limit.
 	MaxSockets int
-	// SpareConnections is how many connections of brokers a sidecar accepts beyond all limits for clients. Each has two sockets.
+	// SpareConnections is how many connections of brokers a sidecar accepts beyond the total limits for clients. Each has two sockets.
 	SpareConnections int
 
 	Log     zerolog.Logger
@@ -241,9 +241,13 @@ func (s *Server) admit(c *conn) error {
 		return errLimit
 	}
 	if c.origin == nil { // a relayed connection does not count: the follower has its socket, and has applied the limits
+		if s.perIP[c.host] >= s.limits.Load().ofAddress(c.remote) { // as in Kafka, this limit applies to brokers too
+			return errLimit
+		}
 		if err := s.takeSocket(c); err != nil && !s.takeSpare(c) {
 			return err
 		}
+		s.perIP[c.host]++
 	}
 	s.conns[c] = struct{}{}
 	s.running.Add(1)
@@ -253,7 +257,7 @@ func (s *Server) admit(c *conn) error {
 // takeSocket counts a connection against the limits. REQUIRES mu.
 func (s *Server) takeSocket(c *conn) error {
 	limits := s.limits.Load()
-	if s.limited >= limits.MaxConnections || s.perIP[c.host] >= limits.ofAddress(c.remote) {
+	if s.limited >= limits.MaxConnections {
 		return errLimit
 	}
 	if n, ok := limits.MaxConnectionsOfListener[c.port.listener.Name]; ok && s.perListener[c.port.listener] >= n {
@@ -264,7 +268,6 @@ func (s *Server) takeSocket(c *conn) error {
 	}
 	s.m.connected()
 	s.limited++
-	s.perIP[c.host]++
 	s.perListener[c.port.listener]++
 	return nil
 }
@@ -276,9 +279,6 @@ func (s *Server) giveSockets(c *conn) {
 	s.limited--
 	if s.perListener[c.port.listener]--; s.perListener[c.port.listener] <= 0 {
 		delete(s.perListener, c.port.listener)
-	}
-	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
-		delete(s.perIP, c.host)
 	}
 	s.sockets.give()
 	if c.broker != nil {
@@ -296,6 +296,11 @@ func (s *Server) removeConn(c *conn, err error) {
 		s.spare = slices.DeleteFunc(s.spare, func(other *conn) bool { return other == c })
 	} else if c.origin == nil {
 		s.giveSockets(c)
+	}
+	if c.origin == nil {
+		if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
+			delete(s.perIP, c.host)
+		}
 	}
 	s.mu.Unlock()
 	s.m.disconnected(err)
