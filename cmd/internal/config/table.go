@@ -143,7 +143,7 @@ func ownKeys() []Key {
 		pattern("broker.groups", func(c *Config) **regexp.Regexp { return &c.BrokerGroups },
 			"A regular expression for the new groups that the broker coordinates instead of kcoord. It must match the whole name, so `.*` means all new groups. Groups that kcoord has stored stay with kcoord, "+
 				"and groups that only the broker has always stay there. `dev` owns all groups. "+
-				"Whatever this setting says, all new groups stay with the broker after `kcoord groups give-back '.*'`, and at first with `sidecar.takes.port`. `kcoord groups take '.*'` ends that."),
+				"Whatever this setting says, all new groups stay with the broker after `kcoord groups give-back '.*'`. A new sidecar with `sidecar.takes.port` begins that way too. `kcoord groups take '.*'` hands them to kcoord."),
 		pattern("broker.transactional.ids", func(c *Config) **regexp.Regexp { return &c.BrokerTxns },
 			"Like `broker.groups`, for new transactional ids. A transaction of the broker can only commit offsets to groups of the broker."),
 		boolean("watch.enable", true, func(c *Config) *bool { return &c.WatchesBroker },

@@ -18,7 +18,7 @@ type SharedPorts struct {
 }
 
 // moveAdvice tells how a sidecar gets all ports of its broker.
-const moveAdvice = "run kcoord init on its machine, and restart it"
+const moveAdvice = "run kcoord init on its machine, and restart the broker"
 
 // keepsPort reports whether a broker still listens on the port that its sidecar should take over. It prefers the broker's
 // settings to the sidecar's report, which can be wrong in two ways: a sidecar also releases the port while its broker is down,

@@ -166,7 +166,7 @@ func TestTakeReadsTheSettingsItself(t *testing.T) {
 }
 
 func TestTakeNeedsTheVerification(t *testing.T) {
-	const advice = "still has the port of the listener INTERNAL, on which brokers verify transactions: run kcoord init on its machine, and restart it"
+	const advice = "still has the port of the listener INTERNAL, on which brokers verify transactions: run kcoord init on its machine, and restart the broker"
 	for name, c := range map[string]struct {
 		taken, verifying []int32
 		change           func(*Facts)
@@ -179,7 +179,7 @@ func TestTakeNeedsTheVerification(t *testing.T) {
 		"halfway, and one verifies": {taken: []int32{1}, verifying: []int32{1}, want: "broker 2 " + advice},
 		"an unmoved broker": {
 			taken: []int32{1, 2}, change: func(f *Facts) { f.Settings[2][listenersKey] = "CLIENT://:9093,INTERNAL://:9091" },
-			want: "false broker 2 has not moved to loopback, so clients can bypass kcoord: run kcoord init on its machine, and restart it",
+			want: "false broker 2 has not moved to loopback, so clients can bypass kcoord: run kcoord init on its machine, and restart the broker",
 		},
 		"an old sidecar": {taken: []int32{1, 2}, verifying: []int32{1}, change: func(f *Facts) { f.Old[2] = true }, want: "the sidecar of broker 2 is too old"},
 		"a failed read": {

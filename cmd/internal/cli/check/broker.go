@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 	"github.com/kcoord/kcoord/internal/text/table"
@@ -41,6 +42,7 @@ func (c *checker) settings(ctx context.Context) {
 	}
 	if c.config.TakesPort {
 		c.brokersTLS(of)
+		c.replicaLag(values)
 	}
 	c.protocolVersion(values)
 	c.hasAuthorizer = values["authorizer.class.name"] != ""
@@ -59,6 +61,15 @@ func (c *checker) settings(ctx context.Context) {
 		c.add(Warn, "The broker has offsets.topic.num.partitions=%s, and kcoord must have the same value from its first start on. Pass the broker's server.properties to kcoord serve with --properties.", v)
 	}
 	c.differences(ctx, values)
+}
+
+// replicaLag checks that the guard stops a broker with a dead sidecar before that broker drops its followers.
+func (c *checker) replicaLag(values map[string]string) {
+	const key = "replica.lag.time.max.ms"
+	if ms, err := strconv.ParseInt(values[key], 10, 64); err == nil && ms < guard.MinReplicaLag.Milliseconds() {
+		c.add(Warn, "%s is %d. If the sidecar dies, the broker drops its followers before the guard has stopped it, and its partitions go offline. Set at least %d.",
+			key, ms, guard.MinReplicaLag.Milliseconds())
+	}
 }
 
 // differences compares kcoord's settings with those of all brokers. The caller has already read the settings of one broker,

@@ -109,3 +109,13 @@ func TestListenerThatAdmitsOnlyBrokers(t *testing.T) {
 		}
 	}
 }
+
+func TestShortReplicaLag(t *testing.T) {
+	for value, warnings := range map[string]int{"10000": 1, "30000": 0, "": 0} {
+		c := new(checker)
+		c.replicaLag(map[string]string{"replica.lag.time.max.ms": value})
+		if len(c.found) != warnings {
+			t.Errorf("%q: %v", value, c.found)
+		}
+	}
+}

@@ -104,10 +104,8 @@ func runSteps(t *testing.T, mark, steps string) string {
 	return strings.Join(m.actions, ", ")
 }
 
-// A broker needs some seconds to hand over its partitions, and must not drop its followers first.
-func TestPatienceIsBelowTheReplicaLag(t *testing.T) {
-	const handover, replicaLag = 10 * time.Second, 30 * time.Second
-	if Patience+handover > replicaLag {
-		t.Errorf("a broker may run for %s without its sidecar", Patience+handover)
+func TestKafkasDefaultReplicaLagIsSafe(t *testing.T) {
+	if MinReplicaLag > 30*time.Second {
+		t.Errorf("a broker may run for %s without its sidecar", MinReplicaLag)
 	}
 }

@@ -7,6 +7,9 @@ import "time"
 // partitions would then go offline when it stops.
 const Patience = 16 * time.Second
 
+// MinReplicaLag is the lowest safe value of replica.lag.time.max.ms. A broker needs some seconds to hand over its partitions.
+const MinReplicaLag = Patience + 10*time.Second
+
 // report is what systemd knows about the sidecar.
 type report struct {
 	isActive bool

@@ -170,6 +170,11 @@ var portOfVoter = regexp.MustCompile(`:(\d+)$`)
 func (b *broker) readEndpoints(controllers []string) {
 	b.listeners, b.advertised = b.endpoints(listenersKey), b.endpoints(advertisedKey)
 	if b.listeners == nil { // Kafka's default
+		for _, key := range []string{"port", "host.name", "advertised.port", "advertised.host.name"} { // Kafka 3.0 has removed these
+			if v := b.get(key); v.text != "" {
+				b.refuse(v, productionPage, "kcoord needs the address in listeners and advertised.listeners: set it there")
+			}
+		}
 		b.listeners = []endpoint{{"PLAINTEXT", config.Address{Port: 9092}, "PLAINTEXT://:9092"}}
 	}
 	if b.advertised == nil {

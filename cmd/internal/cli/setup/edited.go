@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,7 +49,12 @@ func missingListeners(c config.Config, b *broker) (missing []listener, _ error) 
 		if !c.TakesPort || c.Listeners[i].Protocol != l.protocol || c.Listeners[i].Upstream.Protocol != l.hop() ||
 			!slices.Equal(c.Listeners[i].Upstream.Servers, []string{l.loopback.String()}) {
 			return nil, fmt.Errorf("does not take the port of the %s listener %s with the %s upstream %s", l.protocol, l.name, l.hop(), l.loopback)
+		} else if c.Listeners[i].Advertise != l.advertised.String() {
+			return nil, fmt.Errorf("does not advertise %s for the listener %s", l.advertised, l.name)
 		}
+	}
+	if len(c.Listeners)+len(missing) > len(b.taken) {
+		return nil, errors.New("has a listener that the broker lacks")
 	}
 	return missing, nil
 }

@@ -79,6 +79,8 @@ type record struct {
 	Lines      []line              `json:"lines"`
 	QuorumPort int                 `json:"quorumPort"` // 0 unless the operator has chosen it
 	Joined     *joined             `json:"joined,omitempty"`
+	// Listeners has the values of listenerKeys from which init has derived Lines and kcoord's settings.
+	Listeners map[string]string `json:"listeners,omitempty"`
 	// Appended has the lines of an earlier move, while server.properties still contains them.
 	Appended []line `json:"appended,omitempty"`
 	// MustMove is true once clients may depend on this sidecar. The broker then never starts with its own ports.

@@ -100,21 +100,21 @@ func join[T any](all []T, separator string, text func(T) string) string {
 }
 
 // undoMove takes the lines of a move out of the parsed file, in case an operator has appended them. It reports whether the file had
-// any of them. It also returns a key that has neither its value from before the move nor the one from after it, or "".
+// them. It also returns a key that has neither its value from before the move nor the one from after it, or "".
 func undoMove(file *config.PropertiesFile, lines []line) (wasAppended bool, changedKey string) {
-	isSame := func(a, b string) bool {
-		return strings.Join(strings.Fields(a), "") == strings.Join(strings.Fields(b), "")
-	}
+	isSame := func(a, b string) bool { return withoutSpaces(a) == withoutSpaces(b) }
+	// Only the addresses prove a move. An operator may also have changed a protocol to the one that the move sets.
+	wasAppended = slices.ContainsFunc(lines, func(l line) bool { return l.Key == listenersKey && isSame(l.Move, listenersIn(file)[listenersKey]) })
 	for _, l := range lines {
 		i := slices.IndexFunc(file.Entries, func(e properties.Entry) bool { return e.Key == l.Key })
 		if i < 0 && !l.WasSet {
 			continue
 		}
-		if i < 0 || !isSame(cmp.Or(file.Entries[i].Value, l.Back), l.Back) && !isSame(file.Entries[i].Value, l.Move) {
+		isKnown := i >= 0 && (isSame(cmp.Or(file.Entries[i].Value, l.Back), l.Back) || wasAppended && isSame(file.Entries[i].Value, l.Move))
+		if !isKnown {
 			changedKey = cmp.Or(changedKey, l.Key)
 			continue
 		}
-		wasAppended = wasAppended || !isSame(l.Move, l.Back) && isSame(file.Entries[i].Value, l.Move)
 		if l.WasSet {
 			file.Entries[i].Value = l.Back
 		} else {
@@ -123,6 +123,8 @@ func undoMove(file *config.PropertiesFile, lines []line) (wasAppended bool, chan
 	}
 	return wasAppended, changedKey
 }
+
+func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
 func moveText(lines []line) string {
 	return join(lines, "", func(l line) string { return l.Key + "=" + escape(l.Move) + "\n" })

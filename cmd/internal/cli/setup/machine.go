@@ -82,7 +82,7 @@ const kcoordUnit = guard.SidecarUnit
 type unit map[string]string
 
 func (m Machine) unit(ctx context.Context, name string) (unit, error) {
-	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload,BindsTo,User,DynamicUser,MainPID,Wants", "--", name)
+	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload,BindsTo,User,Group,SupplementaryGroups,DynamicUser,MainPID,Wants", "--", name)
 	return guard.Properties(text), err
 }
 
@@ -127,6 +127,24 @@ func (m Machine) user(ctx context.Context, name string) (*syscall.Credential, er
 		return nil, fmt.Errorf("the user %s has no ids", name)
 	}
 	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
+}
+
+// userOf returns the user of a unit, with the groups that the unit adds.
+func (m Machine) userOf(ctx context.Context, u unit) (*syscall.Credential, error) {
+	c, err := m.user(ctx, u.user())
+	if err != nil {
+		return nil, err
+	}
+	for name := range strings.FieldsSeq(u["Group"] + " " + u["SupplementaryGroups"]) {
+		entry, _ := m.run(ctx, nil, nil, "getent", "group", "--", name) // NAME:PASSWORD:ID:MEMBERS; empty for an id without a name
+		if fields := strings.Split(entry, ":"); len(fields) > 2 {
+			name = fields[2]
+		}
+		if id, err := strconv.ParseUint(name, 10, 32); err == nil {
+			c.Groups = append(c.Groups, uint32(id))
+		}
+	}
+	return c, nil
 }
 
 // nameOrID returns the user's name if kcoord can look it up without a directory service. Otherwise it returns the numeric id.

@@ -17,6 +17,7 @@ const movedListeners = "\nlisteners=CLIENT://127.0.0.1:19093,INTERNAL://127.0.0.
 
 // startBroker returns the settings with which the broker starts, or the reason why it does not start.
 func (s *site) startBroker() string {
+	os.Remove(pathsBelow(s.root).movedCopy)
 	if err := BeforeBroker(s.Context(), s.machine(), io.Discard); err != nil {
 		return "refused: " + err.Error()
 	}
@@ -59,9 +60,48 @@ func TestToolRewritesTheBrokersFile(t *testing.T) {
 	if got := s.startBroker(); !strings.HasPrefix(got, "refused: listeners in ") || !strings.Contains(got, "kcoord init") {
 		t.Errorf("with another listener: %s", got)
 	}
+	s.isBrokerStopped = true
 	s.mustInit()
 	if got := s.startBroker(); !strings.Contains(got, "MORE://127.0.0.1:19099") || !slices.Contains(s.calls, "systemctl restart kcoord.service") {
 		t.Errorf("init has run %q, and the broker starts with:\n%s", s.calls, got)
+	}
+}
+
+// With its old settings, kcoord would admit clients without a login, or cut the broker off.
+func TestBrokerNeverStartsWithListenersThatKcoordLacks(t *testing.T) {
+	for _, change := range [][2]string{
+		{"CLIENT:PLAINTEXT", "CLIENT:SASL_PLAINTEXT"}, {"CLIENT:PLAINTEXT", "CLIENT:SSL"},
+		{"inter.broker.listener.name=INTERNAL", "inter.broker.listener.name=CLIENT"}, {"kafka1.example.com:9093", "kafka1:9093"},
+	} {
+		s := newSite(t)
+		s.hasLeader = true
+		original := strings.Replace(read(t, s.options.Properties), "CLIENT:SASL_SSL", "CLIENT:PLAINTEXT", 1)
+		changed := strings.Replace(original, change[0], change[1], 1)
+		expect := func(text string, starts bool) {
+			t.Helper()
+			write(t, s.options.Properties, text)
+			if got := s.startBroker(); strings.HasPrefix(got, "refused") == starts {
+				t.Errorf("with %s, the broker's start gives:\n%s", change[1], got)
+			}
+		}
+		write(t, s.options.Properties, original)
+		s.mustInit()
+		expect(original, true)
+		expect(changed, false)
+		if _, _, err := s.changesNothing(); !strings.Contains(fmt.Sprint(err), "stop the broker") {
+			t.Errorf("beside the running broker: %v", err)
+		}
+		s.isBrokerStopped, s.failing = true, "restart"
+		if _, _, err := s.init(); err == nil {
+			t.Errorf("with %s, init has not restarted kcoord", change[1])
+		}
+		expect(changed, false)
+		expect(original, false)
+		write(t, s.options.Properties, changed)
+		s.failing = ""
+		s.mustInit()
+		expect(changed, true)
+		expect(original, false)
 	}
 }
 
@@ -74,6 +114,7 @@ func (s *site) leaveReplication(ownSettings string, isEdited bool) {
 	).Replace(read(s.T, at.own(settingsFile))) + ownSettings
 	r, _ := readRecord(at)
 	r.Lines[0].Move = "CLIENT://127.0.0.1:19093,INTERNAL://:9091,CONTROLLER://:9090"
+	r.Listeners = nil
 	if !isEdited {
 		r.add(file{path: at.own(settingsFile), content: []byte(text)})
 	}

@@ -51,7 +51,8 @@ type Plan struct {
 	broker       *broker
 	isFormatted  bool
 	wasAppended  bool // server.properties contains the lines of a move
-	movesAnew    bool // the lines of the move are new, or have changed
+	movesAnew    bool // the broker's listeners or the lines of the move have changed
+	lines        []line
 	node         node
 	certificates ssl.Settings // the node's files, before they are installed
 
@@ -123,7 +124,7 @@ func (p *Plan) readMachine(ctx context.Context) (err error) {
 	if p.kcoord, err = p.machine.user(ctx, "kcoord"); err != nil {
 		return err
 	}
-	p.brokerUser, err = p.machine.user(ctx, p.brokers.user())
+	p.brokerUser, err = p.machine.userOf(ctx, p.brokers)
 	return err
 }
 
@@ -174,6 +175,12 @@ func (p *Plan) readBroker(ctx context.Context) error {
 	}
 	p.wasAppended, p.record.Appended = appended != nil, appended
 	p.record.MustMove = p.record.MustMove || p.wasAppended
+	if changedKey != "" && p.record.MustMove && p.brokers.isActive() {
+		return usererror.Errorf("%s in %s has changed, and the running broker still has its old listeners: stop the broker, run kcoord init again, and then start the broker", changedKey, path)
+	}
+	if changedKey != "" { // if this run fails halfway, kcoord may fit neither the old value nor the new one
+		p.movesAnew, p.record.Listeners = true, map[string]string{changedKey: "unknown"}
+	}
 	if p.broker, err = readBroker(file, p.machine.names[0]); err != nil {
 		return err
 	}
@@ -239,7 +246,7 @@ func (p *Plan) planFiles(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	p.record.Lines = p.broker.lines(issuer)
+	p.lines = p.broker.lines(issuer)
 	path := p.paths.own(settingsFile)
 	existing, loadErr := config.Load(config.Sources{YAML: path})
 	if p.broker.account().mechanism != "" {

@@ -109,6 +109,9 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 		return fmt.Sprint(s.brokerGroup), nil
 	case command[0] == "id":
 		return "4242", nil
+	case command[0] == "cat" && as != nil:
+		content, err := os.ReadFile(last)
+		return string(content), err
 	case command[0] == "test" && slices.Contains(as.Groups, s.brokerGroup):
 		return "", nil
 	case command[0] == "test":

@@ -45,7 +45,7 @@ func (*WaitCommand) Help() string {
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
-		"It ignores the problems of groups. It names the brokers that need a sidecar and lack one. That is an error only if this sidecar's broker has taken its port back while kcoord coordinates."
+		"It ignores the problems of groups. It names the brokers that need a sidecar and lack one. It fails if this sidecar's broker has taken its port back while kcoord coordinates."
 }
 
 // Run prints each new reason to wait on stderr.
