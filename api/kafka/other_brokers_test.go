@@ -107,8 +107,10 @@ func TestClientsCannotUseUpTheBrokersConnections(t *testing.T) {
 				t.Fatal("the first client is refused")
 			}
 			first := s.onReplication(ofBroker)
-			if !first.askAs(fetcherID) || !first.askAs(fetcherID) {
-				t.Fatal("a broker is refused")
+			for range 2 {
+				if !first.askAs(fetcherID) {
+					t.Fatal("a broker is refused")
+				}
 			}
 			if name == "one socket" { // another connection would get that socket
 				return
