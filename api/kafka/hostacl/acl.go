@@ -40,7 +40,7 @@ var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	topic:   {read, write, create, remove, alter, describe, describeConfigs, alterConfigs},
 	group:   {read, remove, describe, describeConfigs, alterConfigs},
 	txn:     {write, describe},
-	cluster: {create, alter, describe, clusterAction, describeConfigs, alterConfigs, idempotentWrite},
+	cluster: {create, remove, alter, describe, clusterAction, describeConfigs, alterConfigs, idempotentWrite},
 	token:   {describe},
 	user:    {createTokens, describeTokens},
 }

@@ -2,6 +2,7 @@ package hostacl
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"reflect"
@@ -139,6 +140,7 @@ func TestCheck(t *testing.T) {
 		return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}}
 	}
 	createA := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "a"}}}
+	deleteA := &kmsg.DeleteTopicsRequest{TopicNames: []string{"a"}}
 	offsetsOfG := func(topics []kmsg.OffsetFetchRequestGroupTopic) kmsg.Request {
 		return &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", Topics: topics}}}
 	}
@@ -147,28 +149,31 @@ func TestCheck(t *testing.T) {
 		req       kmsg.Request
 		isRefused bool
 	}{
-		"denied topic":              {deny("read topic a"), fetch(12, -1, kmsg.FetchRequestTopic{Topic: "a"}), true},
-		"other topic":               {deny("read topic a"), fetch(12, -1, kmsg.FetchRequestTopic{Topic: "b"}), false},
-		"id of the denied topic":    {deny("read topic a"), fetch(13, -1, kmsg.FetchRequestTopic{TopicID: [16]byte{'a'}}), true},
-		"id of another topic":       {deny("read topic a"), fetch(13, -1, kmsg.FetchRequestTopic{TopicID: [16]byte{'b'}}), false},
-		"replica":                   {deny("read topic a"), fetch(12, 2, kmsg.FetchRequestTopic{Topic: "a"}), false},
-		"field of an older version": {deny("read topic a"), fetch(15, 2, kmsg.FetchRequestTopic{TopicID: [16]byte{'a'}}), true},
-		"denied replica":            {deny("clusteraction cluster kafka-cluster"), fetch(12, 2, kmsg.FetchRequestTopic{Topic: "a"}), true},
-		"group without a name":      {deny("read group *"), &kmsg.HeartbeatRequest{}, true},
-		"invalid UTF-8":             {deny("read group g\uFFFD"), &kmsg.HeartbeatRequest{Group: "g\xff"}, true},
-		"settings of the topic":     {deny("all topic a"), config(kmsg.ConfigResourceTypeTopic, "a"), true},
-		"settings of a broker":      {deny("all cluster kafka-cluster"), config(kmsg.ConfigResourceTypeBroker, "1"), true},
-		"settings without cluster":  {deny("all cluster kafka-cluster"), config(kmsg.ConfigResourceTypeTopic, "a"), false},
-		"creation by topic":         {deny("all cluster kafka-cluster"), createA, false},
-		"creation by cluster":       {[]string{"allow User:bob 10.0.1.1 create cluster kafka-cluster"}, createA, true},
-		"producer id by topic":      {deny("all cluster kafka-cluster"), &kmsg.InitProducerIDRequest{}, false},
-		"producer id without topic": {deny("write topic *"), &kmsg.InitProducerIDRequest{}, true},
-		"offsets of all topics":     {deny("all topic a"), offsetsOfG(nil), true},
-		"offsets of another topic":  {deny("all topic a"), offsetsOfG([]kmsg.OffsetFetchRequestGroupTopic{{Topic: "b"}}), false},
-		"offsets of the only group": {[]string{"allow User:bob 10.0.1.1 read group *", "allow User:bob * read group g"}, offsetsOfG(nil), false},
-		"list with a denied group":  {deny("describe group g"), &kmsg.ListGroupsRequest{}, true},
-		"list that the broker cuts": {[]string{"allow User:bob 192.0.2.1 read group g"}, &kmsg.ListGroupsRequest{}, false},
-		"API of brokers":            {deny("all cluster kafka-cluster"), &kmsg.ReadShareGroupStateRequest{}, true},
+		"deletion by the cluster's right elsewhere": {[]string{"allow User:bob 10.0.1.1 all cluster kafka-cluster"}, deleteA, true},
+		"deletion by the cluster's right here":      {append(deny("all topic a"), "allow User:bob * delete cluster kafka-cluster"), deleteA, false},
+		"deletion by the topic's right":             {append(all, "allow User:bob 10.0.1.1 all cluster kafka-cluster"), deleteA, false},
+		"denied topic":                              {deny("read topic a"), fetch(12, -1, kmsg.FetchRequestTopic{Topic: "a"}), true},
+		"other topic":                               {deny("read topic a"), fetch(12, -1, kmsg.FetchRequestTopic{Topic: "b"}), false},
+		"id of the denied topic":                    {deny("read topic a"), fetch(13, -1, kmsg.FetchRequestTopic{TopicID: [16]byte{'a'}}), true},
+		"id of another topic":                       {deny("read topic a"), fetch(13, -1, kmsg.FetchRequestTopic{TopicID: [16]byte{'b'}}), false},
+		"replica":                                   {deny("read topic a"), fetch(12, 2, kmsg.FetchRequestTopic{Topic: "a"}), false},
+		"field of an older version":                 {deny("read topic a"), fetch(15, 2, kmsg.FetchRequestTopic{TopicID: [16]byte{'a'}}), true},
+		"denied replica":                            {deny("clusteraction cluster kafka-cluster"), fetch(12, 2, kmsg.FetchRequestTopic{Topic: "a"}), true},
+		"group without a name":                      {deny("read group *"), &kmsg.HeartbeatRequest{}, true},
+		"invalid UTF-8":                             {deny("read group g\uFFFD"), &kmsg.HeartbeatRequest{Group: "g\xff"}, true},
+		"settings of the topic":                     {deny("all topic a"), config(kmsg.ConfigResourceTypeTopic, "a"), true},
+		"settings of a broker":                      {deny("all cluster kafka-cluster"), config(kmsg.ConfigResourceTypeBroker, "1"), true},
+		"settings without cluster":                  {deny("all cluster kafka-cluster"), config(kmsg.ConfigResourceTypeTopic, "a"), false},
+		"creation by topic":                         {deny("all cluster kafka-cluster"), createA, false},
+		"creation by cluster":                       {[]string{"allow User:bob 10.0.1.1 create cluster kafka-cluster"}, createA, true},
+		"producer id by topic":                      {deny("all cluster kafka-cluster"), &kmsg.InitProducerIDRequest{}, false},
+		"producer id without topic":                 {deny("write topic *"), &kmsg.InitProducerIDRequest{}, true},
+		"offsets of all topics":                     {deny("all topic a"), offsetsOfG(nil), true},
+		"offsets of another topic":                  {deny("all topic a"), offsetsOfG([]kmsg.OffsetFetchRequestGroupTopic{{Topic: "b"}}), false},
+		"offsets of the only group":                 {[]string{"allow User:bob 10.0.1.1 read group *", "allow User:bob * read group g"}, offsetsOfG(nil), false},
+		"list with a denied group":                  {deny("describe group g"), &kmsg.ListGroupsRequest{}, true},
+		"list that the broker cuts":                 {[]string{"allow User:bob 192.0.2.1 read group g"}, &kmsg.ListGroupsRequest{}, false},
+		"API of brokers":                            {deny("all cluster kafka-cluster"), &kmsg.ReadShareGroupStateRequest{}, true},
 	} {
 		err := limitsOf(t, setOf(c.acls...), "User:bob", here, ordinary).Check(c.req, func(ids [][16]byte) ([]string, error) { return []string{string(ids[0][:1])}, nil })
 		if errors.Is(err, ErrRefused) != c.isRefused {
@@ -260,5 +265,15 @@ func TestUnknownPrincipalMayBeABroker(t *testing.T) {
 	}
 	if l.Check(&kmsg.CreateACLsRequest{}, nil) == nil {
 		t.Error("the other rights on the cluster have no limits")
+	}
+}
+
+func TestHostsAddNoSamples(t *testing.T) {
+	var acls []string
+	for host := range 200 {
+		acls = append(acls, fmt.Sprintf("allow User:bob 10.0.1.%d read topic a", host), fmt.Sprintf("allow User:bob 10.0.1.%d write topic b*", host))
+	}
+	if got := setOf(acls...).samples("User:bob", topic); len(got) != 3 {
+		t.Errorf("two patterns have %d samples", len(got))
 	}
 }

@@ -84,13 +84,12 @@ func ipOf(addr net.Addr) netip.Addr {
 	return at.Addr().Unmap()
 }
 
+// addCauses decides once for each pattern, and not for each ACL, because each decision reads the ACLs of all hosts.
 func (l *Limits) addCauses(principal string) {
-	for _, a := range l.set.of(principal) {
-		if a.Host == wildcard {
-			continue
-		}
-		for _, r := range a.rights() {
-			if _, cause := l.decide(principal, l.addr, r, a.sample()); cause != nil {
+	for p := range patternsIn(l.set.of(principal)) {
+		for _, op := range operations[p.resource] {
+			r := right{p.resource, op}
+			if _, cause := l.decide(principal, l.addr, r, p.sample()); cause != nil {
 				l.causes[r] = cause
 			}
 		}
@@ -121,9 +120,9 @@ func (s *Set) isSuperUser(c Client) (bool, error) {
 		principals = slices.Collect(maps.Keys(s.ofPrincipal))
 	}
 	for _, p := range probes {
-		for _, a := range s.all {
-			if a.resource == p.resource && !slices.ContainsFunc(principals, func(who string) bool { return s.mayAllow(who, p.right, a.sample()) }) {
-				return access.Allowed(c.Broker, p.probe, a.sample())
+		for named := range patternsIn(s.all) {
+			if named.resource == p.resource && !slices.ContainsFunc(principals, func(who string) bool { return s.mayAllow(who, p.right, named.sample()) }) {
+				return access.Allowed(c.Broker, p.probe, named.sample())
 			}
 		}
 	}
@@ -218,9 +217,9 @@ func (l *Limits) allowsSome(r right) bool {
 // samples returns representative resource names of a type. The principal's ACLs treat any other name like one of the samples.
 func (s *Set) samples(principal string, resource kmsg.ACLResourceType) []string {
 	names := []string{pattern{resource: resource, name: wildcard}.sample()}
-	for _, a := range s.of(principal) {
-		if a.resource == resource {
-			names = append(names, a.sample())
+	for p := range patternsIn(s.of(principal)) {
+		if p.resource == resource {
+			names = append(names, p.sample())
 		}
 	}
 	return names

@@ -48,7 +48,7 @@ var needs = map[kmsg.Key][]need{
 	kmsg.DescribeTopicPartitions: {on(topic, describe)},
 	kmsg.CreateTopics:            {on(topic, create).or(create)},
 	kmsg.CreatePartitions:        {on(topic, alter)},
-	kmsg.DeleteTopics:            {on(topic, remove), on(topic, describe)},
+	kmsg.DeleteTopics:            {on(topic, remove).or(remove), on(topic, describe).or(remove)},
 	kmsg.DeleteRecords:           {on(topic, remove)},
 
 	kmsg.DescribeConfigs:         {on(topic, describeConfigs), on(group, describeConfigs), on(cluster, describeConfigs)},

@@ -144,6 +144,19 @@ func (s *Set) of(principal string) []*ACL {
 	return slices.Concat(s.ofPrincipal[principal], s.ofPrincipal[anyUser])
 }
 
+// patternsIn returns each pattern of some ACLs once.
+func patternsIn(acls []*ACL) iter.Seq[pattern] {
+	return func(yield func(pattern) bool) {
+		seen := map[pattern]bool{}
+		for _, a := range acls {
+			if !seen[a.pattern] && !yield(a.pattern) {
+				return
+			}
+			seen[a.pattern] = true
+		}
+	}
+}
+
 // patternsOf returns the patterns that can match a resource.
 func (s *Set) patternsOf(resource kmsg.ACLResourceType, name string) iter.Seq[pattern] {
 	return func(yield func(pattern) bool) {
