@@ -67,6 +67,15 @@ groups:
           summary: "{{ $labels.instance }} finds that clients cannot reach kcoord, or that they bypass it."
           description: Commits may fail or miss kcoord. `kcoord status` names the address. See https://github.com/kcoord/kcoord/blob/main/docs/operate/troubleshoot.md#clients-cannot-reach-kcoord
 
+      - alert: KcoordCheckFails
+        expr: kcoord_needs_attention{kind=~"store|broker-settings|verification|right"} > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A check of the kind {{ $labels.kind }} fails on {{ $labels.instance }}."
+          description: A setting, a file or a right is not as kcoord needs it. `kcoord status` names it, and says what to do.
+
       - alert: KcoordReplicasWithoutSidecar
         expr: kcoord_missing_sidecar{has_internal_replica="true", reason!="gone"} > 0
         for: 1m
@@ -279,6 +288,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses connections because of a connection limit."
           description: Raise max.connections, max.connections.per.ip or the limit of open files, or find the client that opens so many connections.
+
+      - alert: KcoordCertificateExpires # adapt the days if your certificates are renewed later than that
+        expr: kcoord_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A certificate in {{ $labels.store }} of {{ $labels.instance }} has less than 14 days left, or has expired."
+          description: Renew it, or connections will fail. kcoord needs no restart. `kcoord check` names the certificate and its date. See https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md#certificates
 
       - alert: KcoordQuorumNoLeader
         expr: kcoord_quorum_has_leader == 0

@@ -12,6 +12,7 @@ tests:
       - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: 300+0x60}
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: 1+0x60}
       - {series: 'kcoord_needs_attention{instance="ClientPathBroken",kind="client-path",severe="true"}', values: 1+0x60}
+      - {series: 'kcoord_needs_attention{instance="CheckFails",kind="store",severe="true"}', values: 1+0x60}
       - {series: 'kcoord_needs_attention{instance="TransactionsInDoubt",kind="in-doubt",severe="true"}', values: 1+0x60}
       - {series: 'kcoord_missing_sidecar{instance="ReplicasWithoutSidecar",broker="4",reason="absent",has_internal_replica="true"}', values: 1+0x60}
       - {series: 'kcoord_missing_sidecar{instance="BrokerWithoutSidecar",broker="4",reason="absent",has_internal_replica="false"}', values: 1+0x60}
@@ -49,6 +50,9 @@ tests:
       - {series: 'kcoord_disk_wait_seconds{instance="DiskStalled"}', values: 30+0x60}
       - {series: 'kcoord_disk_full{instance="DiskStalled"}', values: 0+0x60}
       - {series: 'kafka_server_socketserver_connections_refused_total{instance="ConnectionsRefused"}', values: 0+1x60}
+      - {series: 'kcoord_certificate_expiry_timestamp_seconds{instance="CertificateExpires",store="ssl.keystore"}', values: 1123200+0x60}
+      - {series: 'kcoord_certificate_expiry_timestamp_seconds{instance="CertificateExpired",store="ssl.keystore"}', values: 60+0x60}
+      - {series: 'kcoord_certificate_expiry_timestamp_seconds{instance="15 days are left",store="ssl.keystore"}', values: 1296000+0x60}
       - {series: 'kcoord_quorum_has_leader{instance="QuorumNoLeader"}', values: 0+0x60}
       - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: 0+0x60}
       - {series: 'kcoord_quorum_voter_up{instance="QuorumNodeGone",pod="a",node="3"}', values: 0+0x60}
@@ -74,6 +78,7 @@ tests:
           - {labels: '{alertname="KcoordMarkersNotWritten",instance="MarkersNotWritten"}', value: 1}
           - {labels: '{alertname="KcoordGroupBypassed",instance="GroupBypassed"}', value: 1}
           - {labels: '{alertname="KcoordClientPathBroken",instance="ClientPathBroken"}', value: 1}
+          - {labels: '{alertname="KcoordCheckFails",instance="CheckFails"}', value: 1}
           - {labels: '{alertname="KcoordTransactionsInDoubt",instance="TransactionsInDoubt"}', value: 1}
           - {labels: '{alertname="KcoordReplicasWithoutSidecar",instance="ReplicasWithoutSidecar"}', value: 1}
           - {labels: '{alertname="KcoordBrokerWithoutSidecar",instance="BrokerWithoutSidecar"}', value: 1}
@@ -98,6 +103,8 @@ tests:
           - {labels: '{alertname="KcoordDiskFull",instance="DiskFull"}', value: 1}
           - {labels: '{alertname="KcoordDiskStalled",instance="DiskStalled"}', value: 1}
           - {labels: '{alertname="KcoordConnectionsRefused",instance="ConnectionsRefused"}', value: 1}
+          - {labels: '{alertname="KcoordCertificateExpires",instance="CertificateExpires"}', value: 1}
+          - {labels: '{alertname="KcoordCertificateExpires",instance="CertificateExpired"}', value: 1}
           - {labels: '{alertname="KcoordQuorumNoLeader",instance="QuorumNoLeader"}', value: 1}
           - {labels: '{alertname="KcoordQuorumNodeGone"}', value: 1}
           - {labels: '{alertname="KcoordQuorumVoterDown",instance="QuorumVoterDown"}', value: 1}
@@ -122,6 +129,7 @@ tests:
       - {series: 'kcoord_transactions_marker_wait_seconds{instance="MarkersNotWritten"}', values: _x10 300 0+0x49}
       - {series: 'kcoord_mirror_bypassed_groups{instance="GroupBypassed"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_needs_attention{instance="ClientPathBroken",kind="client-path",severe="true"}', values: _x10 1 0+0x49}
+      - {series: 'kcoord_needs_attention{instance="CheckFails",kind="store",severe="true"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_needs_attention{instance="TransactionsInDoubt",kind="in-doubt",severe="true"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_missing_sidecar{instance="ReplicasWithoutSidecar",broker="4",reason="absent",has_internal_replica="true"}', values: _x10 1 0+0x49}
       - {series: 'kcoord_missing_sidecar{instance="BrokerWithoutSidecar",broker="4",reason="absent",has_internal_replica="false"}', values: _x10 1 0+0x49}
@@ -157,6 +165,7 @@ tests:
       - {series: 'kcoord_quorum_voter_up{instance="QuorumVoterDown",node="2"}', values: _x10 0 1+0x49}
       - {series: 'kcoord_quorum_node_gone{instance="QuorumNodeGone",node="3",broker="3"}', values: _x10 1 stale}
       - {series: 'kcoord_quorum_voter_lag_entries{instance="QuorumVoterLags",node="2"}', values: _x10 20000 0+0x49}
+      - {series: 'kcoord_certificate_expiry_timestamp_seconds{instance="CertificateExpires",store="ssl.keystore"}', values: _x10 60 9999999+0x49}
       - {series: 'kcoord_quorum_leader_changes_total{instance="QuorumElections"}', values: 1+0x10 2+0x49}
       - {series: 'kcoord_quorum_clock_offset_seconds{instance="QuorumClocksDiffer",node="2"}', values: _x10 -5 0+0x49}
       - {series: 'kcoord_quorum_differing_settings{instance="QuorumSettingsDiffer",node="2"}', values: _x10 1 0+0x49}

@@ -83,7 +83,7 @@ func (a *AdminFlags) credentials() (client.Credentials, error) {
 	if !a.hasTLS() {
 		return c, nil
 	}
-	s := ssl.Settings{TruststoreLocation: a.TLSCA, KeystoreLocation: a.TLSCert, KeyLocation: a.TLSKey}
+	s := ssl.Settings{TruststoreLocation: a.TLSCA, KeystoreLocation: a.TLSCert, KeyLocation: a.TLSKey, IsOwnPort: true}
 	password := secretVariable("KCOORD_TLS_PASSWORD")
 	if s.HasKeystore() {
 		s.KeystorePassword, s.KeyPassword = password, password

@@ -28,12 +28,13 @@ func sslKeys() []Key {
 		quorumSSL.keys("required", "requested"), adminSSL.keys("none", "requested", "required"))
 }
 
-// setPrefixes gives packages ssl and login the key prefixes for their errors.
+// setPrefixes gives packages ssl and login the key prefixes for their errors. It also marks kcoord's own ports.
 func (c *Config) setPrefixes() {
 	for _, f := range []sslFamily{upstreamSSL, issuerSSL, quorumSSL, adminSSL} {
 		f.of(c).Prefix = f.prefix
 	}
 	c.Account.SASL.Prefix = upstreamSSL.prefix
+	c.AdminSSL.IsOwnPort, c.Quorum.SSL.IsOwnPort = true, true
 }
 
 func (f sslFamily) keystoreKeys() []Key {

@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 	"github.com/kcoord/kcoord/internal/net/strangers"
 )
 
@@ -97,7 +98,7 @@ func (s *server) serveAdmin(l listeners, broker *admin.Broker, advertised string
 	s.metrics.MustRegister(newAttentionMetrics(a))
 	s.onClose(func(ctx context.Context) error { a.Drain(ctx); return nil })
 	if l.admin != nil {
-		s.serve("admin", func() error { return a.Serve(limited) })
+		s.serve("admin", func() error { return a.Serve(ssl.Listen(limited)) })
 	}
 	return a
 }

@@ -91,11 +91,8 @@ func (s *server) openCertificates(l *clientListener) (err error) {
 	if l.upstreamTLS, err = s.openStores(up.SSL); err != nil || !up.Issuer.HasKeystore() {
 		return err
 	}
-	if l.issuer, err = ssl.OpenIssuer(up.Issuer, up.IssuedValidity); err != nil {
-		return usererror.Mark(err)
-	}
-	s.watchFiles(up.Issuer.Prefix+"ssl.*", l.issuer.Reload)
-	return nil
+	l.issuer, err = s.openIssuer(up)
+	return err
 }
 
 func gatewayPorts(setting config.Ports) proxy.Ports {

@@ -46,6 +46,7 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		} else if c.PortsAtBroker == nil {
 			s.describePath(ctx, c)
 		}
+		s.tryTakenPorts(ctx, c)
 		return c
 	}
 }

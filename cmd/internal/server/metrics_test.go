@@ -44,7 +44,7 @@ func describeMetrics(t *testing.T) []string {
 	admin.New(admin.Options{Broker: broker, Metrics: all, CurrentNode: new(nodes).latest.Load}).Drain(t.Context())
 	all.MustRegister(&coordinatorMetrics{
 		func() coordinator.Stats { return coordinator.Stats{} }, func() pebblelog.Stats { return pebblelog.Stats{} },
-	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), watchMetrics(nil), featureMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{}, layoutMetrics{}, attentionMetrics{})
+	}, &txnMetrics{}, &ownerMetrics{}, historyMetrics(nil), watchMetrics(nil), featureMetrics(nil), &quorumMetrics{}, &processlog.Log{}, diskMetric(nil), spaceMetrics{}, layoutMetrics{}, attentionMetrics{}, certificateMetrics(nil))
 	var lines []string
 	for _, g := range []lagGauge{gaugeLagSum, gaugeLag, gaugeMembers, gaugeState, gaugeOffsetSum, gaugeOffset, gaugeLateAfter, gaugeGroupSeconds, gaugePartitionSeconds, gaugeLost, gaugeMaybeLost, gaugeUnassigned, gaugeUnassignedLost, gaugeUnknown, gaugeFindings, gaugeDenied, gaugeUnread, gaugeLagAge, gaugeLagComplete, gaugeEnd, gaugePartitions} {
 		lines = append(lines, g.name+"|"+g.labels+"|"+g.help)

@@ -146,7 +146,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.open(ctx, o.StartBroker); err != nil {
 		return err
 	}
-	s.metrics.MustRegister(diskMetric(s.diskWait), spaceMetrics{s.space})
+	s.metrics.MustRegister(diskMetric(s.diskWait), spaceMetrics{s.space}, certificateMetrics(s.certificates))
 	if c.Upstream != "" {
 		go s.logUpstream(ctx)
 	}

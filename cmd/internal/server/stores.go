@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
@@ -17,11 +18,15 @@ type watchedFiles struct {
 	reload     func() (changed bool, err error)
 	afterError string // the part of the error message that says what stays in effect after a failed reload
 	lastErr    string // the latest error, kept so that it is logged only once
+
+	certificates func() []ssl.Dated // nil if the files have none
 }
 
-// watchFiles registers the files of a setting for reloadFiles. Call it only during startup.
-func (s *server) watchFiles(setting string, reload func() (changed bool, err error)) {
-	s.watched = append(s.watched, &watchedFiles{setting: setting, reload: reload, afterError: "their old content stays in use"})
+// watchStores registers the stores of these settings for reloadFiles and for the metrics. Call it only during startup.
+func (s *server) watchStores(settings ssl.Settings, reload func() (changed bool, err error), certificates func() []ssl.Dated) {
+	s.watched = append(s.watched, &watchedFiles{
+		setting: settings.Prefix + "ssl.*", reload: reload, afterError: "their old content stays in use", certificates: certificates,
+	})
 }
 
 // openStores opens a key store and a trust store, and watches their files. Equal settings share their stores.
@@ -37,11 +42,38 @@ func (s *server) openStores(settings ssl.Settings) (*ssl.Stores, error) {
 		s.stores = map[ssl.Settings]*ssl.Stores{}
 	}
 	s.stores[settings] = stores
-	s.watchFiles(settings.Prefix+"ssl.*", func() (bool, error) {
+	s.watchStores(settings, func() (bool, error) {
 		changed, err := stores.Reload()
 		return changed, s.config.Account.Spelling.Wrap(err)
-	})
+	}, stores.Dated)
 	return stores, nil
+}
+
+// openIssuer opens the authority that signs certificates on behalf of clients, and watches its files.
+func (s *server) openIssuer(up config.Upstream) (*ssl.Issuer, error) {
+	issuer, err := ssl.OpenIssuer(up.Issuer, up.IssuedValidity)
+	if err != nil {
+		return nil, usererror.Mark(err)
+	}
+	s.watchStores(up.Issuer, issuer.Reload, issuer.Dated)
+	return issuer, nil
+}
+
+// certificates returns the certificates in use whose expiry makes connections fail. If several stores have the same certificate,
+// it names the one that was opened first.
+func (s *server) certificates() (all []ssl.Dated) {
+	seen := map[string]bool{}
+	for _, w := range s.watched {
+		if w.certificates == nil {
+			continue
+		}
+		for _, c := range w.certificates() {
+			if !seen[string(c.Raw)] {
+				seen[string(c.Raw)], all = true, append(all, c)
+			}
+		}
+	}
+	return all
 }
 
 // reloadFiles reads the watched files that have changed. It returns all problems, but logs each only once.

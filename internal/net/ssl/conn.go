@@ -45,7 +45,7 @@ func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	place := s.handshakes.Enter(nc.RemoteAddr(), func() { cancel(errEvicted) })
 	defer place.Leave()
 	place.Wait(ctx)
-	sock, cfg := &socket{Conn: nc, limit: maxRecordBytes}, s.serverConfig()
+	sock, cfg := &socket{Conn: nc, limit: maxRecordBytes}, s.ServerConfig()
 	configFor := cfg.GetConfigForClient
 	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		sock.limit = maxHandshakeBytes // the ClientHello has arrived, and the certificates that may follow need more room
@@ -54,6 +54,9 @@ func (s *Stores) Accept(ctx context.Context, nc net.Conn) (*Conn, error) {
 	c, err := s.handshake(ctx, &Conn{Conn: tls.Server(sock, cfg), socket: sock})
 	if err != nil && errors.Is(context.Cause(ctx), errEvicted) {
 		return nil, errEvicted
+	}
+	if refused, is := errors.AsType[*tls.CertificateVerificationError](err); is {
+		return nil, fmt.Errorf("%w (the certificate is for %.200q)", err, Principal(refused.UnverifiedCertificates[0]))
 	}
 	sock.received, sock.limit = 0, maxRecordBytes
 	return c, err

@@ -94,7 +94,7 @@ func TestProtocolsAndSuites(t *testing.T) {
 		{server: ssl.Settings{EnabledProtocols: "TLSv1.3"}, client: ssl.Settings{Protocol: "TLSv1.2"}, err: "version"},
 		{server: ssl.Settings{CipherSuites: "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"}, version: tls.VersionTLS12},
 		{server: ssl.Settings{CipherSuites: "TLS_AES_128_GCM_SHA256,TLS_CHACHA20_POLY1305_SHA256"}, version: tls.VersionTLS13},
-		{server: ssl.Settings{CipherSuites: unpreferred}, err: "is not in ssl.cipher.suites"},
+		{server: ssl.Settings{CipherSuites: unpreferred}, version: tls.VersionTLS13},
 		{client: ssl.Settings{CipherSuites: unpreferred}, err: "is not in ssl.cipher.suites"},
 		{client: ssl.Settings{CipherSuites: unpreferred, SkipEndpointIdentification: true}, err: "is not in ssl.cipher.suites"},
 	} {

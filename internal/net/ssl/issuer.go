@@ -61,6 +61,9 @@ func canSign(c *x509.Certificate) bool {
 // Reload reads the authority again, like Stores.Reload.
 func (i *Issuer) Reload() (changed bool, err error) { return i.stores.Reload() }
 
+// Dated returns the authority's certificates, like Stores.Dated.
+func (i *Issuer) Dated() []Dated { return i.stores.Dated() }
+
 // Issue returns a certificate with the same subject and alternative names as the client's certificate. The caller must have
 // verified the client's certificate. The new certificate expires no later than the client's. Issue caches it, and reuses it
 // during the first half of its lifetime.

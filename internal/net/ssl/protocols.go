@@ -13,6 +13,7 @@ type protocols struct {
 	min, max  uint16
 	clientMax uint16   // as in Kafka, ssl.protocol limits only clients
 	suites    []uint16 // nil: Go's defaults
+	lacking   []string // the listed suites that kcoord does not support
 }
 
 // javaSuite matches Java's names of cipher suites. Java has many suites that Go lacks, and the settings may list these without an
@@ -32,6 +33,8 @@ func (s Settings) parseProtocols() (p protocols, err error) {
 			p.suites, withSuites = append(p.suites, supported[i].ID), append(withSuites, supported[i].SupportedVersions...)
 		} else if !javaSuite.MatchString(name) {
 			return p, s.errorf("$cipher.suites: %s is not a cipher suite: use Java's names, such as TLS_AES_128_GCM_SHA256", name)
+		} else if !strings.HasSuffix(name, "_SCSV") { // a signal, and not a suite
+			p.lacking = append(p.lacking, name)
 		}
 	}
 	if names := splitList(s.CipherSuites); len(names) > 0 && p.suites == nil {
@@ -75,15 +78,27 @@ func (s Settings) enabledVersions() (versions []uint16, err error) {
 
 func splitList(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
-// maxFor returns the highest TLS version to offer a client. In TLSv1.3, Go chooses TLS_AES_128_GCM_SHA256 even if the settings do
-// not list that suite. If that would happen, maxFor falls back to TLSv1.2, in which the client can connect with a listed suite.
-func (p protocols) maxFor(hello *tls.ClientHelloInfo) uint16 {
-	const preferred = tls.TLS_AES_128_GCM_SHA256
-	if p.suites != nil && !slices.Contains(p.suites, preferred) && slices.Contains(hello.CipherSuites, preferred) &&
-		slices.Contains(hello.SupportedVersions, p.min) {
-		return p.min
+// hideUnlisted makes Go choose a listed suite. In TLSv1.3, crypto/tls has no setting for that, and prefers
+// TLS_AES_128_GCM_SHA256. But it chooses from the very slice that it passes in hello, so hideUnlisted blanks the other suites there.
+//
+// The offer must be whole again after the choice: if Go sends a HelloRetryRequest, it compares the client's second ClientHello
+// with the first. Go writes nothing before it has chosen, so the socket restores the offer at its next write. The transcript is
+// not affected, because Go hashes the bytes that it has received. If a later Go copies the slice, checkSuite refuses the client.
+func (p protocols) hideUnlisted(hello *tls.ClientHelloInfo) {
+	if p.suites == nil {
+		return
 	}
-	return p.max
+	sock, canRestore := hello.Conn.(*socket)
+	if !canRestore {
+		return
+	}
+	offered := slices.Clone(hello.CipherSuites)
+	sock.beforeNextWrite(func() { copy(hello.CipherSuites, offered) })
+	for i, suite := range offered {
+		if isTLS13 := suite>>8 == 0x13; isTLS13 && !slices.Contains(p.suites, suite) {
+			hello.CipherSuites[i] = 0
+		}
+	}
 }
 
 // checkSuite refuses a connection whose suite is not listed. Go ignores the list when it negotiates TLSv1.3.

@@ -38,6 +38,10 @@ type Settings struct {
 	// SkipEndpointIdentification is true if ssl.endpoint.identification.algorithm is set to the empty string. A server's
 	// certificate must then still be trusted, but it may name any host.
 	SkipEndpointIdentification bool
+
+	// IsOwnPort is true for the admin API and the quorum. They replace no port of Kafka, so they verify certificates by Go's
+	// rules instead of Java's.
+	IsOwnPort bool
 }
 
 // HasKeystore reports whether a setting names a key or its certificate.

@@ -29,6 +29,28 @@ type socket struct {
 	mu       sync.Mutex // guards writes, because a TLS read can write too, such as an alert
 	gathered []byte     // records that are not sent yet; nil: each record is sent at once
 	writeErr error      // fails all later writes, because the stream now lacks some records
+	onWrite  func()     // see beforeNextWrite
+}
+
+// Listen wraps a listener whose connections another package secures with Stores.ServerConfig. Without it, TLSv1.3 works only
+// with the suite that Go prefers.
+func Listen(l net.Listener) net.Listener { return listener{l} }
+
+type listener struct{ net.Listener }
+
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &socket{Conn: nc}, nil
+}
+
+// beforeNextWrite makes the next Write call f first.
+func (s *socket) beforeNextWrite(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.onWrite = f
 }
 
 func (s *socket) Read(b []byte) (int, error) {
@@ -54,6 +76,10 @@ func (s *socket) read(b []byte) (int, error) {
 func (s *socket) Write(record []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.onWrite != nil {
+		s.onWrite()
+		s.onWrite = nil
+	}
 	if len(record) > maxUrgentBytes && len(record) <= cap(s.gathered)-len(s.gathered) {
 		s.gathered = append(s.gathered, record...)
 	} else if err := s.send(record); err != nil {

@@ -1,6 +1,7 @@
 package ssl
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -34,7 +35,8 @@ type content struct {
 	own     *tls.Certificate // nil without a key store
 	trusted *x509.CertPool   // nil: the system's authorities
 
-	authorities []*x509.Certificate // the same certificates as in the field trusted, as a list
+	chain       []*x509.Certificate // the certificates of the field own
+	authorities []*x509.Certificate // the certificates of the trust store
 }
 
 // sources contains the stores before they are decoded.
@@ -91,6 +93,9 @@ func (s *Stores) load(settings Settings) (changed bool, err error) {
 		if next.own, err = settings.decodeKeystore(next.sources.keystore, next.sources.key); err != nil {
 			return false, err
 		}
+		if next.chain, err = parseCertificates(next.own.Certificate); err != nil {
+			return false, err
+		}
 	}
 	if s.isIssuer && !canSign(next.own.Leaf) {
 		return false, settings.errorf("%s: the certificate may not sign others: use one with CA:TRUE and keyCertSign", next.sources.keystore.name)
@@ -99,7 +104,7 @@ func (s *Stores) load(settings Settings) (changed bool, err error) {
 		if next.authorities, err = settings.decodeTruststore(next.sources.truststore); err != nil {
 			return false, err
 		}
-		next.trusted = newPool(next.authorities)
+		next.trusted = settings.poolOf(next.authorities)
 	}
 	s.current.Store(&next)
 	return true, nil
@@ -158,22 +163,22 @@ func (s *Stores) Certificate() *x509.Certificate {
 // Trusted returns the trust store's certificates. The caller must not change them.
 func (s *Stores) Trusted() []*x509.Certificate { return s.current.Load().authorities }
 
-// ServerConfig returns the configuration of a listener. Later reloads of the stores apply to it.
-func (s *Stores) ServerConfig() *tls.Config { return s.serverConfig() }
-
-func (s *Stores) serverConfig() *tls.Config {
+// ServerConfig returns the configuration of a listener from Listen. Later reloads of the stores apply to it.
+func (s *Stores) ServerConfig() *tls.Config {
 	cfg := s.current.Load().configForClients()
 	cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		c := s.current.Load()
-		cfg := c.configForClients()
-		cfg.MaxVersion = c.protocols.maxFor(hello)
-		return cfg, nil
+		c.protocols.hideUnlisted(hello)
+		return c.configForClients(), nil
 	}
 	return cfg
 }
 
 func (c *content) configForClients() *tls.Config {
 	cfg := c.config()
+	cfg.VerifyConnection = func(state tls.ConnectionState) error {
+		return cmp.Or(c.checkSuite(state), c.settings.checkClientUsage(state))
+	}
 	if c.settings.ClientAuth == ClientAuthRequested {
 		cfg.ClientAuth = tls.VerifyClientCertIfGiven
 	} else if c.settings.ChecksClients() {

@@ -13,40 +13,74 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // expiryNotice is how long before its expiry a certificate causes a warning.
 const expiryNotice = 14 * 24 * time.Hour
 
-// keystores checks that the stores can be read, and that their certificates are valid.
-func (c *checker) keystores() {
-	all := []ssl.Settings{c.config.AdminSSL, c.config.Quorum.SSL}
+// certificatesPage says how to find the clients that Kafka admits and kcoord refuses.
+const certificatesPage = "https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md#find-the-clients-that-kcoord-would-refuse"
+
+// keystores checks that the stores can be read, that their certificates are valid, and that each listener completes a handshake.
+func (c *checker) keystores(ctx context.Context) {
+	var seen []*x509.Certificate
+	open := func(settings ssl.Settings) *ssl.Stores {
+		if !settings.HasKeystore() {
+			return nil
+		}
+		stores, err := ssl.Open(settings)
+		if err != nil {
+			c.add(Fail, "%v.", c.config.Account.Spelling.Wrap(err))
+			return nil
+		}
+		for i, cert := range stores.Dated() {
+			if !slices.ContainsFunc(seen, cert.Equal) {
+				seen = append(seen, cert.Certificate)
+				c.validity(cert, i == 0)
+			}
+		}
+		return stores
+	}
+	open(c.config.AdminSSL)
+	open(c.config.Quorum.SSL)
 	if c.config.Account.Protocol.HasTLS() {
-		all = append(all, c.config.Account.SSL)
+		open(c.config.Account.SSL)
 	}
 	for _, l := range c.config.Listeners {
 		if l.Protocol.HasTLS() {
-			all = append(all, l.SSL)
+			if stores := open(l.SSL); stores != nil {
+				c.handshake(ctx, l, stores)
+			}
 		}
 		if l.Upstream.Protocol.HasTLS() {
-			all = append(all, l.Upstream.SSL, l.Upstream.Issuer)
-		}
-	}
-	var seen []*x509.Certificate
-	for _, settings := range all {
-		if !settings.HasKeystore() {
-			continue
-		}
-		if stores, err := ssl.Open(settings); err != nil {
-			c.add(Fail, "%v.", c.config.Account.Spelling.Wrap(err))
-		} else if cert := stores.Certificate(); !slices.ContainsFunc(seen, cert.Equal) {
-			seen = append(seen, cert)
-			c.validity(c.config.Account.Spelling.Text(settings.Prefix+"ssl.keystore"), cert)
+			open(l.Upstream.SSL)
+			open(l.Upstream.Issuer)
 		}
 	}
 }
 
-func (c *checker) validity(store string, cert *x509.Certificate) {
+// handshake tries a listener's settings in memory, so it also works while the broker still has the port.
+func (c *checker) handshake(ctx context.Context, l config.Listener, stores *ssl.Stores) {
+	if err := stores.SelfTest(ctx); err != nil {
+		c.add(Fail, "No client can connect to listener %s (%v). Check that its ssl.cipher.suites and ssl.enabled.protocols suit the key in its ssl.keystore.", l.Name, err)
+		return
+	}
+	for _, difference := range stores.Differences(ctx) {
+		c.add(Warn, "Listener %s %s. See %s", l.Name, table.Plain(difference), certificatesPage)
+	}
+}
+
+// validity checks the dates of a store's own certificate, or of an authority. An authority causes at most a warning, because
+// the peers may ignore its dates, or trust a renewed one.
+func (c *checker) validity(cert ssl.Dated, isOwn bool) {
+	store := c.config.Account.Spelling.Text(cert.Store)
+	if !isOwn {
+		if time.Until(cert.NotAfter) < expiryNotice {
+			c.add(Warn, "An authority in %s (%s) is valid only until %s. Replace it, or remove it if it is no longer used.", store, cert.Subject, cert.NotAfter.UTC().Format(time.DateOnly))
+		}
+		return
+	}
 	switch left, end := time.Until(cert.NotAfter), cert.NotAfter.UTC().Format(time.DateOnly); {
 	case left <= 0:
 		c.add(Fail, "The certificate in %s (%s) expired on %s. Replace it.", store, cert.Subject, end)

@@ -106,7 +106,7 @@ func All(ctx context.Context, planned config.Config, cluster string, status *adm
 	if warning := planned.FeaturesScope.Warning(planned.Data == "" || datafolder.PrefersCluster(planned.Data)); warning != "" {
 		c.add(Warn, "%s.", warning)
 	}
-	c.keystores()
+	c.run(ctx, c.keystores)
 	if !c.connect(ctx) {
 		return c.found
 	}

@@ -31,7 +31,7 @@ func Watch(ctx context.Context, planned config.Config, cluster string) []Finding
 	if planned.Data != "" {
 		c.writableFolder()
 	}
-	c.keystores()
+	c.run(ctx, c.keystores)
 	if !c.connect(ctx) {
 		return c.found
 	}

@@ -19,4 +19,7 @@
 // A node stores the steps that have worked, so that its restart hides no outage. If it has not tried a step lately, as after a
 // start or an election, it cannot tell how long that step has been failing. The result is then unknown until [Patience] has
 // passed.
+//
+// [TryHandshake] is apart from these rounds. It connects only to the node's own socket, and needs no account. So it has no
+// "not verified": a node must pass it.
 package clientpath

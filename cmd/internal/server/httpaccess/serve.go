@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // remoteKey is the context key for a connection's remote net.Addr. An http.Request has that address only as text.
@@ -31,7 +32,7 @@ func (a Access) Serve(s *http.Server, l net.Listener) error {
 	port := cmux.New(l)
 	port.SetReadTimeout(s.ReadTimeout)
 	var serving errgroup.Group
-	for _, part := range []net.Listener{tls.NewListener(port.Match(cmux.TLS()), a.TLS), port.Match(cmux.Any())} {
+	for _, part := range []net.Listener{tls.NewListener(ssl.Listen(port.Match(cmux.TLS())), a.TLS), port.Match(cmux.Any())} {
 		serving.Go(func() error { return s.Serve(part) })
 	}
 	go port.Serve() //nolint:errcheck // its error ends both parts
