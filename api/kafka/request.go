@@ -63,6 +63,9 @@ func (c *conn) request(n int) (err error) {
 	if own := c.asVoter(a, h, n); own != nil {
 		return c.own(own, &h, n)
 	}
+	if own := c.asGuarded(a, h, n); own != nil {
+		return c.own(own, &h, n)
+	}
 	if is, err := c.isBrokersOnly(a, &h, n); err != nil {
 		return err
 	} else if is {

@@ -42,6 +42,8 @@ type Options struct {
 	Quorum Quorum
 	// Layout tells a sidecar about the other brokers of its cluster. It is nil unless kcoord is a sidecar.
 	Layout relay.Layout
+	// SettingsGuard is nil unless kcoord takes its broker's ports.
+	SettingsGuard SettingsGuard
 	// OffsetsPartitions is the number of partitions of __consumer_offsets.
 	OffsetsPartitions int32
 	// TransactionVersion is the highest transaction.version that clients see: 2, or 1 to turn KIP-890 off. 0 means 2.

@@ -18,8 +18,8 @@ import (
 )
 
 // askStatus asks the running kcoord for its status, and for two kinds of problems: those whose advice is to run kcoord check, and
-// nodes that do not respond. It returns them as warnings, because the exit code is only about the planned settings. It ignores a
-// kcoord that has another upstream. If kcoord refuses the caller, it returns a warning about the refusal instead.
+// nodes that do not respond. It ignores a kcoord that has another upstream. If kcoord refuses the caller, it returns a warning
+// about the refusal instead.
 func askStatus(ctx context.Context, planned config.Config) (status *adminpb.DescribeStatusResponse, found []check.Finding) {
 	var refusal *grpcstatus.Status
 	_ = cli.AdminOf(planned).CallAPI(ctx, func(ctx context.Context, api cli.API) (err error) {
@@ -53,10 +53,20 @@ func runningProblems(planned config.Config, status *adminpb.DescribeStatusRespon
 			continue
 		}
 		if health.IsCheck(p.GetCommand()) || health.IsSilentNode(p) {
-			found = append(found, check.Finding{Level: check.Warn, Text: "The running kcoord reports this. " + p.GetText()})
+			found = append(found, check.Finding{Level: levelOf(p, status.GetNode().GetCondition()), Text: health.FromRunning + p.GetText()})
 		}
 	}
 	return found
+}
+
+// levelOf returns Fail for a failed check of this node. A denied right is only a warning: the server remembers the denial for a
+// while, and package check tests the rights again.
+func levelOf(p *adminpb.Problem, own *adminpb.NodeCondition) check.Level {
+	isOwn := slices.ContainsFunc(own.GetFailedChecks(), func(f *adminpb.FailedCheck) bool { return health.CheckText(f) == p.GetText() })
+	if isOwn && p.GetKind() != health.RightCheck {
+		return check.Fail
+	}
+	return check.Warn
 }
 
 // checkCommandFor returns the command line of kcoord check with the flags of a server. The command works from any folder, and its

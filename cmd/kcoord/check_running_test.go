@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/cli/check"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
@@ -24,6 +25,21 @@ func TestBypassIsExpectedUntilKcoordCoordinates(t *testing.T) {
 		status.Groups = &groups
 		if found := runningProblems(config.Config{}, status); len(found) != want {
 			t.Errorf("with %d groups, want %d warnings: %v", groups, want, found)
+		}
+	}
+}
+
+func TestFailedCheckOfTheServerFails(t *testing.T) {
+	for kind, want := range map[string]check.Level{health.StoreCheck: check.Fail, health.VerificationCheck: check.Fail, health.RightCheck: check.Warn} {
+		failed := &adminpb.FailedCheck{Kind: kind, Text: "broken"}
+		found := runningProblems(config.Config{}, &adminpb.DescribeStatusResponse{
+			Node: &adminpb.DescribeNodeResponse{Condition: &adminpb.NodeCondition{FailedChecks: []*adminpb.FailedCheck{failed}}},
+			Attention: []*adminpb.Problem{
+				{Kind: kind, Text: health.CheckText(failed), Command: "kcoord check"}, {Kind: kind, Text: "A check of node 2 fails.", Command: "kcoord check"},
+			},
+		})
+		if len(found) != 2 || found[0].Level != want || found[1].Level != check.Warn {
+			t.Errorf("%s: %v", kind, found)
 		}
 	}
 }

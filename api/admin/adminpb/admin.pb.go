@@ -415,8 +415,10 @@ type NodeCondition struct {
 	// With sidecar.takes.port: the address of the listener for replication, if the broker still has that port while kcoord
 	// has the others. It is not in "ports_at_broker".
 	ReplicationPortAtBroker string `protobuf:"bytes,18,opt,name=replication_port_at_broker,json=replicationPortAtBroker,proto3" json:"replication_port_at_broker,omitempty"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// The node repeats the checks whose result can change while it runs. These have failed.
+	FailedChecks  []*FailedCheck `protobuf:"bytes,19,rep,name=failed_checks,json=failedChecks,proto3" json:"failed_checks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeCondition) Reset() {
@@ -575,6 +577,67 @@ func (x *NodeCondition) GetReplicationPortAtBroker() string {
 	return ""
 }
 
+func (x *NodeCondition) GetFailedChecks() []*FailedCheck {
+	if x != nil {
+		return x.FailedChecks
+	}
+	return nil
+}
+
+type FailedCheck struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "broker-settings", "store", "verification" or "right". Later releases may add kinds.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// What is wrong, without a final period.
+	Text          string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailedCheck) Reset() {
+	*x = FailedCheck{}
+	mi := &file_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedCheck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedCheck) ProtoMessage() {}
+
+func (x *FailedCheck) ProtoReflect() protoreflect.Message {
+	mi := &file_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedCheck.ProtoReflect.Descriptor instead.
+func (*FailedCheck) Descriptor() ([]byte, []int) {
+	return file_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FailedCheck) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *FailedCheck) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type PathFault struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One sentence.
@@ -589,7 +652,7 @@ type PathFault struct {
 
 func (x *PathFault) Reset() {
 	*x = PathFault{}
-	mi := &file_admin_proto_msgTypes[5]
+	mi := &file_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -601,7 +664,7 @@ func (x *PathFault) String() string {
 func (*PathFault) ProtoMessage() {}
 
 func (x *PathFault) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[5]
+	mi := &file_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -614,7 +677,7 @@ func (x *PathFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathFault.ProtoReflect.Descriptor instead.
 func (*PathFault) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{5}
+	return file_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PathFault) GetText() string {
@@ -665,7 +728,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_admin_proto_msgTypes[6]
+	mi := &file_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +740,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[6]
+	mi := &file_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +753,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{6}
+	return file_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListGroupsRequest) GetStates() []string {
@@ -778,7 +841,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_admin_proto_msgTypes[7]
+	mi := &file_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +853,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[7]
+	mi := &file_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +866,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{7}
+	return file_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*ListedGroup {
@@ -923,7 +986,7 @@ type ListedGroup struct {
 
 func (x *ListedGroup) Reset() {
 	*x = ListedGroup{}
-	mi := &file_admin_proto_msgTypes[8]
+	mi := &file_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +998,7 @@ func (x *ListedGroup) String() string {
 func (*ListedGroup) ProtoMessage() {}
 
 func (x *ListedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[8]
+	mi := &file_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1011,7 @@ func (x *ListedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedGroup.ProtoReflect.Descriptor instead.
 func (*ListedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{8}
+	return file_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListedGroup) GetGroup() string {
@@ -1109,7 +1172,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_admin_proto_msgTypes[9]
+	mi := &file_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1184,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[9]
+	mi := &file_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1197,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{9}
+	return file_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Finding) GetKind() string {
@@ -1201,7 +1264,7 @@ type DescribeGroupsRequest struct {
 
 func (x *DescribeGroupsRequest) Reset() {
 	*x = DescribeGroupsRequest{}
-	mi := &file_admin_proto_msgTypes[10]
+	mi := &file_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1276,7 @@ func (x *DescribeGroupsRequest) String() string {
 func (*DescribeGroupsRequest) ProtoMessage() {}
 
 func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[10]
+	mi := &file_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1289,7 @@ func (x *DescribeGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{10}
+	return file_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DescribeGroupsRequest) GetGroups() []string {
@@ -1266,7 +1329,7 @@ type DescribeGroupsResponse struct {
 
 func (x *DescribeGroupsResponse) Reset() {
 	*x = DescribeGroupsResponse{}
-	mi := &file_admin_proto_msgTypes[11]
+	mi := &file_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1341,7 @@ func (x *DescribeGroupsResponse) String() string {
 func (*DescribeGroupsResponse) ProtoMessage() {}
 
 func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[11]
+	mi := &file_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1354,7 @@ func (x *DescribeGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeGroupsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{11}
+	return file_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DescribeGroupsResponse) GetGroups() []*DescribedGroup {
@@ -1353,7 +1416,7 @@ type DescribedGroup struct {
 
 func (x *DescribedGroup) Reset() {
 	*x = DescribedGroup{}
-	mi := &file_admin_proto_msgTypes[12]
+	mi := &file_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1365,7 +1428,7 @@ func (x *DescribedGroup) String() string {
 func (*DescribedGroup) ProtoMessage() {}
 
 func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[12]
+	mi := &file_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1378,7 +1441,7 @@ func (x *DescribedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribedGroup.ProtoReflect.Descriptor instead.
 func (*DescribedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{12}
+	return file_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DescribedGroup) GetGroup() string {
@@ -1564,7 +1627,7 @@ type BlockingTransaction struct {
 
 func (x *BlockingTransaction) Reset() {
 	*x = BlockingTransaction{}
-	mi := &file_admin_proto_msgTypes[13]
+	mi := &file_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1639,7 @@ func (x *BlockingTransaction) String() string {
 func (*BlockingTransaction) ProtoMessage() {}
 
 func (x *BlockingTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[13]
+	mi := &file_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1652,7 @@ func (x *BlockingTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockingTransaction.ProtoReflect.Descriptor instead.
 func (*BlockingTransaction) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{13}
+	return file_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BlockingTransaction) GetTransactionalId() string {
@@ -1670,7 +1733,7 @@ type Rebalance struct {
 
 func (x *Rebalance) Reset() {
 	*x = Rebalance{}
-	mi := &file_admin_proto_msgTypes[14]
+	mi := &file_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1745,7 @@ func (x *Rebalance) String() string {
 func (*Rebalance) ProtoMessage() {}
 
 func (x *Rebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[14]
+	mi := &file_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1758,7 @@ func (x *Rebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rebalance.ProtoReflect.Descriptor instead.
 func (*Rebalance) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{14}
+	return file_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Rebalance) GetCause() string {
@@ -1766,7 +1829,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_admin_proto_msgTypes[15]
+	mi := &file_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1841,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[15]
+	mi := &file_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1854,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{15}
+	return file_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Member) GetMemberId() string {
@@ -1863,7 +1926,7 @@ type ConsumerMember struct {
 
 func (x *ConsumerMember) Reset() {
 	*x = ConsumerMember{}
-	mi := &file_admin_proto_msgTypes[16]
+	mi := &file_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1938,7 @@ func (x *ConsumerMember) String() string {
 func (*ConsumerMember) ProtoMessage() {}
 
 func (x *ConsumerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[16]
+	mi := &file_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1951,7 @@ func (x *ConsumerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumerMember.ProtoReflect.Descriptor instead.
 func (*ConsumerMember) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{16}
+	return file_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ConsumerMember) GetEpoch() int32 {
@@ -1955,7 +2018,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_admin_proto_msgTypes[17]
+	mi := &file_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1967,7 +2030,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[17]
+	mi := &file_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1980,7 +2043,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{17}
+	return file_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Revocation) GetPartitions() []*TopicPartitions {
@@ -2014,7 +2077,7 @@ type TopicPartitions struct {
 
 func (x *TopicPartitions) Reset() {
 	*x = TopicPartitions{}
-	mi := &file_admin_proto_msgTypes[18]
+	mi := &file_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2089,7 @@ func (x *TopicPartitions) String() string {
 func (*TopicPartitions) ProtoMessage() {}
 
 func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[18]
+	mi := &file_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2102,7 @@ func (x *TopicPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicPartitions.ProtoReflect.Descriptor instead.
 func (*TopicPartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{18}
+	return file_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TopicPartitions) GetTopic() string {
@@ -2064,7 +2127,7 @@ type ListQuarantinedRequest struct {
 
 func (x *ListQuarantinedRequest) Reset() {
 	*x = ListQuarantinedRequest{}
-	mi := &file_admin_proto_msgTypes[19]
+	mi := &file_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +2139,7 @@ func (x *ListQuarantinedRequest) String() string {
 func (*ListQuarantinedRequest) ProtoMessage() {}
 
 func (x *ListQuarantinedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[19]
+	mi := &file_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +2152,7 @@ func (x *ListQuarantinedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantinedRequest.ProtoReflect.Descriptor instead.
 func (*ListQuarantinedRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{19}
+	return file_admin_proto_rawDescGZIP(), []int{20}
 }
 
 type ListQuarantinedResponse struct {
@@ -2101,7 +2164,7 @@ type ListQuarantinedResponse struct {
 
 func (x *ListQuarantinedResponse) Reset() {
 	*x = ListQuarantinedResponse{}
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2176,7 @@ func (x *ListQuarantinedResponse) String() string {
 func (*ListQuarantinedResponse) ProtoMessage() {}
 
 func (x *ListQuarantinedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[20]
+	mi := &file_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2189,7 @@ func (x *ListQuarantinedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantinedResponse.ProtoReflect.Descriptor instead.
 func (*ListQuarantinedResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{20}
+	return file_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListQuarantinedResponse) GetGroups() []*QuarantinedGroup {
@@ -2147,7 +2210,7 @@ type QuarantinedGroup struct {
 
 func (x *QuarantinedGroup) Reset() {
 	*x = QuarantinedGroup{}
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2159,7 +2222,7 @@ func (x *QuarantinedGroup) String() string {
 func (*QuarantinedGroup) ProtoMessage() {}
 
 func (x *QuarantinedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[21]
+	mi := &file_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2172,7 +2235,7 @@ func (x *QuarantinedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantinedGroup.ProtoReflect.Descriptor instead.
 func (*QuarantinedGroup) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{21}
+	return file_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *QuarantinedGroup) GetGroup() string {
@@ -2204,7 +2267,7 @@ type UnreadableRecord struct {
 
 func (x *UnreadableRecord) Reset() {
 	*x = UnreadableRecord{}
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2279,7 @@ func (x *UnreadableRecord) String() string {
 func (*UnreadableRecord) ProtoMessage() {}
 
 func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[22]
+	mi := &file_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2292,7 @@ func (x *UnreadableRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnreadableRecord.ProtoReflect.Descriptor instead.
 func (*UnreadableRecord) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{22}
+	return file_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UnreadableRecord) GetType() string {
@@ -2272,7 +2335,7 @@ type DeleteGroupRequest struct {
 
 func (x *DeleteGroupRequest) Reset() {
 	*x = DeleteGroupRequest{}
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2347,7 @@ func (x *DeleteGroupRequest) String() string {
 func (*DeleteGroupRequest) ProtoMessage() {}
 
 func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[23]
+	mi := &file_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2360,7 @@ func (x *DeleteGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{23}
+	return file_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteGroupRequest) GetGroup() string {
@@ -2334,7 +2397,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2409,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[24]
+	mi := &file_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2422,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{24}
+	return file_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Command) GetId() int64 {
@@ -2386,7 +2449,7 @@ type DeleteGroupResponse struct {
 
 func (x *DeleteGroupResponse) Reset() {
 	*x = DeleteGroupResponse{}
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2398,7 +2461,7 @@ func (x *DeleteGroupResponse) String() string {
 func (*DeleteGroupResponse) ProtoMessage() {}
 
 func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[25]
+	mi := &file_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2411,7 +2474,7 @@ func (x *DeleteGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGroupResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{25}
+	return file_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteGroupResponse) GetMirrorProblem() string {
@@ -2432,7 +2495,7 @@ type WatchGroupRequest struct {
 
 func (x *WatchGroupRequest) Reset() {
 	*x = WatchGroupRequest{}
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2507,7 @@ func (x *WatchGroupRequest) String() string {
 func (*WatchGroupRequest) ProtoMessage() {}
 
 func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[26]
+	mi := &file_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2520,7 @@ func (x *WatchGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchGroupRequest.ProtoReflect.Descriptor instead.
 func (*WatchGroupRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{26}
+	return file_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WatchGroupRequest) GetGroup() string {
@@ -2489,7 +2552,7 @@ type ListOffsetsRequest struct {
 
 func (x *ListOffsetsRequest) Reset() {
 	*x = ListOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2564,7 @@ func (x *ListOffsetsRequest) String() string {
 func (*ListOffsetsRequest) ProtoMessage() {}
 
 func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[27]
+	mi := &file_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2577,7 @@ func (x *ListOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*ListOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{27}
+	return file_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListOffsetsRequest) GetGroup() string {
@@ -2556,7 +2619,7 @@ type ListOffsetsResponse struct {
 
 func (x *ListOffsetsResponse) Reset() {
 	*x = ListOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2631,7 @@ func (x *ListOffsetsResponse) String() string {
 func (*ListOffsetsResponse) ProtoMessage() {}
 
 func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[28]
+	mi := &file_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2644,7 @@ func (x *ListOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ListOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{28}
+	return file_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListOffsetsResponse) GetOffsets() []*PartitionOffset {
@@ -2635,7 +2698,7 @@ type PartitionOffset struct {
 
 func (x *PartitionOffset) Reset() {
 	*x = PartitionOffset{}
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2710,7 @@ func (x *PartitionOffset) String() string {
 func (*PartitionOffset) ProtoMessage() {}
 
 func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[29]
+	mi := &file_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2723,7 @@ func (x *PartitionOffset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionOffset.ProtoReflect.Descriptor instead.
 func (*PartitionOffset) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{29}
+	return file_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PartitionOffset) GetTopic() string {
@@ -2798,7 +2861,7 @@ type PlanOffsetsRequest struct {
 
 func (x *PlanOffsetsRequest) Reset() {
 	*x = PlanOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2873,7 @@ func (x *PlanOffsetsRequest) String() string {
 func (*PlanOffsetsRequest) ProtoMessage() {}
 
 func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[30]
+	mi := &file_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2886,7 @@ func (x *PlanOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*PlanOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{30}
+	return file_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PlanOffsetsRequest) GetGroup() string {
@@ -2999,7 +3062,7 @@ type OffsetsToSet struct {
 
 func (x *OffsetsToSet) Reset() {
 	*x = OffsetsToSet{}
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +3074,7 @@ func (x *OffsetsToSet) String() string {
 func (*OffsetsToSet) ProtoMessage() {}
 
 func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[31]
+	mi := &file_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +3087,7 @@ func (x *OffsetsToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsToSet.ProtoReflect.Descriptor instead.
 func (*OffsetsToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{31}
+	return file_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OffsetsToSet) GetOffsets() []*OffsetToSet {
@@ -3048,7 +3111,7 @@ type OffsetToSet struct {
 
 func (x *OffsetToSet) Reset() {
 	*x = OffsetToSet{}
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3060,7 +3123,7 @@ func (x *OffsetToSet) String() string {
 func (*OffsetToSet) ProtoMessage() {}
 
 func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[32]
+	mi := &file_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3073,7 +3136,7 @@ func (x *OffsetToSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetToSet.ProtoReflect.Descriptor instead.
 func (*OffsetToSet) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{32}
+	return file_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OffsetToSet) GetTopic() string {
@@ -3137,7 +3200,7 @@ type OffsetsPlan struct {
 
 func (x *OffsetsPlan) Reset() {
 	*x = OffsetsPlan{}
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3149,7 +3212,7 @@ func (x *OffsetsPlan) String() string {
 func (*OffsetsPlan) ProtoMessage() {}
 
 func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[33]
+	mi := &file_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3162,7 +3225,7 @@ func (x *OffsetsPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsPlan.ProtoReflect.Descriptor instead.
 func (*OffsetsPlan) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{33}
+	return file_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OffsetsPlan) GetGroup() string {
@@ -3239,7 +3302,7 @@ type OfflinePartitions struct {
 
 func (x *OfflinePartitions) Reset() {
 	*x = OfflinePartitions{}
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3314,7 @@ func (x *OfflinePartitions) String() string {
 func (*OfflinePartitions) ProtoMessage() {}
 
 func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[34]
+	mi := &file_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3327,7 @@ func (x *OfflinePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflinePartitions.ProtoReflect.Descriptor instead.
 func (*OfflinePartitions) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{34}
+	return file_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *OfflinePartitions) GetPartitions() []*TopicPartitions {
@@ -3296,7 +3359,7 @@ type CheckOffsetsRequest struct {
 
 func (x *CheckOffsetsRequest) Reset() {
 	*x = CheckOffsetsRequest{}
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3371,7 @@ func (x *CheckOffsetsRequest) String() string {
 func (*CheckOffsetsRequest) ProtoMessage() {}
 
 func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[35]
+	mi := &file_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3384,7 @@ func (x *CheckOffsetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsRequest.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsRequest) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{35}
+	return file_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CheckOffsetsRequest) GetPlan() *OffsetsPlan {
@@ -3365,7 +3428,7 @@ type CheckOffsetsResponse struct {
 
 func (x *CheckOffsetsResponse) Reset() {
 	*x = CheckOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[36]
+	mi := &file_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3377,7 +3440,7 @@ func (x *CheckOffsetsResponse) String() string {
 func (*CheckOffsetsResponse) ProtoMessage() {}
 
 func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[36]
+	mi := &file_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3390,7 +3453,7 @@ func (x *CheckOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*CheckOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{36}
+	return file_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckOffsetsResponse) GetWarnings() []string {
@@ -3435,7 +3498,7 @@ type OffsetChange struct {
 
 func (x *OffsetChange) Reset() {
 	*x = OffsetChange{}
-	mi := &file_admin_proto_msgTypes[37]
+	mi := &file_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3447,7 +3510,7 @@ func (x *OffsetChange) String() string {
 func (*OffsetChange) ProtoMessage() {}
 
 func (x *OffsetChange) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[37]
+	mi := &file_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3460,7 +3523,7 @@ func (x *OffsetChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetChange.ProtoReflect.Descriptor instead.
 func (*OffsetChange) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{37}
+	return file_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *OffsetChange) GetTopic() string {
@@ -3530,7 +3593,7 @@ type ApplyOffsetsResponse struct {
 
 func (x *ApplyOffsetsResponse) Reset() {
 	*x = ApplyOffsetsResponse{}
-	mi := &file_admin_proto_msgTypes[38]
+	mi := &file_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3542,7 +3605,7 @@ func (x *ApplyOffsetsResponse) String() string {
 func (*ApplyOffsetsResponse) ProtoMessage() {}
 
 func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[38]
+	mi := &file_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3555,7 +3618,7 @@ func (x *ApplyOffsetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyOffsetsResponse.ProtoReflect.Descriptor instead.
 func (*ApplyOffsetsResponse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{38}
+	return file_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ApplyOffsetsResponse) GetMirrorProblem() string {
@@ -3577,7 +3640,7 @@ type GroupInUse struct {
 
 func (x *GroupInUse) Reset() {
 	*x = GroupInUse{}
-	mi := &file_admin_proto_msgTypes[39]
+	mi := &file_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3589,7 +3652,7 @@ func (x *GroupInUse) String() string {
 func (*GroupInUse) ProtoMessage() {}
 
 func (x *GroupInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[39]
+	mi := &file_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3602,7 +3665,7 @@ func (x *GroupInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInUse.ProtoReflect.Descriptor instead.
 func (*GroupInUse) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{39}
+	return file_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GroupInUse) GetGroup() string {
@@ -3637,7 +3700,7 @@ type OffsetsDiffer struct {
 
 func (x *OffsetsDiffer) Reset() {
 	*x = OffsetsDiffer{}
-	mi := &file_admin_proto_msgTypes[40]
+	mi := &file_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3712,7 @@ func (x *OffsetsDiffer) String() string {
 func (*OffsetsDiffer) ProtoMessage() {}
 
 func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[40]
+	mi := &file_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3725,7 @@ func (x *OffsetsDiffer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetsDiffer.ProtoReflect.Descriptor instead.
 func (*OffsetsDiffer) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{40}
+	return file_admin_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OffsetsDiffer) GetGroup() string {
@@ -3691,7 +3754,7 @@ type OffsetDifference struct {
 
 func (x *OffsetDifference) Reset() {
 	*x = OffsetDifference{}
-	mi := &file_admin_proto_msgTypes[41]
+	mi := &file_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3766,7 @@ func (x *OffsetDifference) String() string {
 func (*OffsetDifference) ProtoMessage() {}
 
 func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_admin_proto_msgTypes[41]
+	mi := &file_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3779,7 @@ func (x *OffsetDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetDifference.ProtoReflect.Descriptor instead.
 func (*OffsetDifference) Descriptor() ([]byte, []int) {
-	return file_admin_proto_rawDescGZIP(), []int{41}
+	return file_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *OffsetDifference) GetTopic() string {
@@ -3790,7 +3853,7 @@ const file_admin_proto_rawDesc = "" +
 	"\funreplicated\x18\x01 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\funreplicated\x12>\n" +
 	"\n" +
 	"at_min_isr\x18\x02 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\batMinIsr\x12H\n" +
-	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\xc3\x06\n" +
+	"\x0funknown_min_isr\x18\x03 \x03(\v2 .kcoord.admin.v1.TopicPartitionsR\runknownMinIsr\"\x86\a\n" +
 	"\rNodeCondition\x12\x14\n" +
 	"\x05setup\x18\x01 \x01(\tR\x05setup\x12\x1c\n" +
 	"\anode_id\x18\x02 \x01(\x05H\x00R\x06nodeId\x88\x01\x01\x12\x18\n" +
@@ -3812,12 +3875,16 @@ const file_admin_proto_rawDesc = "" +
 	"\bsidecars\x18\x0f \x03(\v2,.kcoord.admin.v1.NodeCondition.SidecarsEntryR\bsidecars\x12\x18\n" +
 	"\amistake\x18\x10 \x01(\tR\amistake\x12-\n" +
 	"\x12unserved_listeners\x18\x11 \x03(\tR\x11unservedListeners\x12;\n" +
-	"\x1areplication_port_at_broker\x18\x12 \x01(\tR\x17replicationPortAtBroker\x1a;\n" +
+	"\x1areplication_port_at_broker\x18\x12 \x01(\tR\x17replicationPortAtBroker\x12A\n" +
+	"\rfailed_checks\x18\x13 \x03(\v2\x1c.kcoord.admin.v1.FailedCheckR\ffailedChecks\x1a;\n" +
 	"\rSidecarsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\n" +
 	"\n" +
-	"\b_node_id\"O\n" +
+	"\b_node_id\"5\n" +
+	"\vFailedCheck\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"O\n" +
 	"\tPathFault\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x16\n" +
 	"\x06severe\x18\x02 \x01(\bR\x06severe\x12\x16\n" +
@@ -4187,119 +4254,121 @@ func file_admin_proto_rawDescGZIP() []byte {
 	return file_admin_proto_rawDescData
 }
 
-var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_admin_proto_goTypes = []any{
 	(*DescribeNodeRequest)(nil),     // 0: kcoord.admin.v1.DescribeNodeRequest
 	(*DescribeNodeResponse)(nil),    // 1: kcoord.admin.v1.DescribeNodeResponse
 	(*Replicas)(nil),                // 2: kcoord.admin.v1.Replicas
 	(*RestartRisks)(nil),            // 3: kcoord.admin.v1.RestartRisks
 	(*NodeCondition)(nil),           // 4: kcoord.admin.v1.NodeCondition
-	(*PathFault)(nil),               // 5: kcoord.admin.v1.PathFault
-	(*ListGroupsRequest)(nil),       // 6: kcoord.admin.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),      // 7: kcoord.admin.v1.ListGroupsResponse
-	(*ListedGroup)(nil),             // 8: kcoord.admin.v1.ListedGroup
-	(*Finding)(nil),                 // 9: kcoord.admin.v1.Finding
-	(*DescribeGroupsRequest)(nil),   // 10: kcoord.admin.v1.DescribeGroupsRequest
-	(*DescribeGroupsResponse)(nil),  // 11: kcoord.admin.v1.DescribeGroupsResponse
-	(*DescribedGroup)(nil),          // 12: kcoord.admin.v1.DescribedGroup
-	(*BlockingTransaction)(nil),     // 13: kcoord.admin.v1.BlockingTransaction
-	(*Rebalance)(nil),               // 14: kcoord.admin.v1.Rebalance
-	(*Member)(nil),                  // 15: kcoord.admin.v1.Member
-	(*ConsumerMember)(nil),          // 16: kcoord.admin.v1.ConsumerMember
-	(*Revocation)(nil),              // 17: kcoord.admin.v1.Revocation
-	(*TopicPartitions)(nil),         // 18: kcoord.admin.v1.TopicPartitions
-	(*ListQuarantinedRequest)(nil),  // 19: kcoord.admin.v1.ListQuarantinedRequest
-	(*ListQuarantinedResponse)(nil), // 20: kcoord.admin.v1.ListQuarantinedResponse
-	(*QuarantinedGroup)(nil),        // 21: kcoord.admin.v1.QuarantinedGroup
-	(*UnreadableRecord)(nil),        // 22: kcoord.admin.v1.UnreadableRecord
-	(*DeleteGroupRequest)(nil),      // 23: kcoord.admin.v1.DeleteGroupRequest
-	(*Command)(nil),                 // 24: kcoord.admin.v1.Command
-	(*DeleteGroupResponse)(nil),     // 25: kcoord.admin.v1.DeleteGroupResponse
-	(*WatchGroupRequest)(nil),       // 26: kcoord.admin.v1.WatchGroupRequest
-	(*ListOffsetsRequest)(nil),      // 27: kcoord.admin.v1.ListOffsetsRequest
-	(*ListOffsetsResponse)(nil),     // 28: kcoord.admin.v1.ListOffsetsResponse
-	(*PartitionOffset)(nil),         // 29: kcoord.admin.v1.PartitionOffset
-	(*PlanOffsetsRequest)(nil),      // 30: kcoord.admin.v1.PlanOffsetsRequest
-	(*OffsetsToSet)(nil),            // 31: kcoord.admin.v1.OffsetsToSet
-	(*OffsetToSet)(nil),             // 32: kcoord.admin.v1.OffsetToSet
-	(*OffsetsPlan)(nil),             // 33: kcoord.admin.v1.OffsetsPlan
-	(*OfflinePartitions)(nil),       // 34: kcoord.admin.v1.OfflinePartitions
-	(*CheckOffsetsRequest)(nil),     // 35: kcoord.admin.v1.CheckOffsetsRequest
-	(*CheckOffsetsResponse)(nil),    // 36: kcoord.admin.v1.CheckOffsetsResponse
-	(*OffsetChange)(nil),            // 37: kcoord.admin.v1.OffsetChange
-	(*ApplyOffsetsResponse)(nil),    // 38: kcoord.admin.v1.ApplyOffsetsResponse
-	(*GroupInUse)(nil),              // 39: kcoord.admin.v1.GroupInUse
-	(*OffsetsDiffer)(nil),           // 40: kcoord.admin.v1.OffsetsDiffer
-	(*OffsetDifference)(nil),        // 41: kcoord.admin.v1.OffsetDifference
-	nil,                             // 42: kcoord.admin.v1.NodeCondition.SidecarsEntry
-	nil,                             // 43: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	(*FailedCheck)(nil),             // 5: kcoord.admin.v1.FailedCheck
+	(*PathFault)(nil),               // 6: kcoord.admin.v1.PathFault
+	(*ListGroupsRequest)(nil),       // 7: kcoord.admin.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),      // 8: kcoord.admin.v1.ListGroupsResponse
+	(*ListedGroup)(nil),             // 9: kcoord.admin.v1.ListedGroup
+	(*Finding)(nil),                 // 10: kcoord.admin.v1.Finding
+	(*DescribeGroupsRequest)(nil),   // 11: kcoord.admin.v1.DescribeGroupsRequest
+	(*DescribeGroupsResponse)(nil),  // 12: kcoord.admin.v1.DescribeGroupsResponse
+	(*DescribedGroup)(nil),          // 13: kcoord.admin.v1.DescribedGroup
+	(*BlockingTransaction)(nil),     // 14: kcoord.admin.v1.BlockingTransaction
+	(*Rebalance)(nil),               // 15: kcoord.admin.v1.Rebalance
+	(*Member)(nil),                  // 16: kcoord.admin.v1.Member
+	(*ConsumerMember)(nil),          // 17: kcoord.admin.v1.ConsumerMember
+	(*Revocation)(nil),              // 18: kcoord.admin.v1.Revocation
+	(*TopicPartitions)(nil),         // 19: kcoord.admin.v1.TopicPartitions
+	(*ListQuarantinedRequest)(nil),  // 20: kcoord.admin.v1.ListQuarantinedRequest
+	(*ListQuarantinedResponse)(nil), // 21: kcoord.admin.v1.ListQuarantinedResponse
+	(*QuarantinedGroup)(nil),        // 22: kcoord.admin.v1.QuarantinedGroup
+	(*UnreadableRecord)(nil),        // 23: kcoord.admin.v1.UnreadableRecord
+	(*DeleteGroupRequest)(nil),      // 24: kcoord.admin.v1.DeleteGroupRequest
+	(*Command)(nil),                 // 25: kcoord.admin.v1.Command
+	(*DeleteGroupResponse)(nil),     // 26: kcoord.admin.v1.DeleteGroupResponse
+	(*WatchGroupRequest)(nil),       // 27: kcoord.admin.v1.WatchGroupRequest
+	(*ListOffsetsRequest)(nil),      // 28: kcoord.admin.v1.ListOffsetsRequest
+	(*ListOffsetsResponse)(nil),     // 29: kcoord.admin.v1.ListOffsetsResponse
+	(*PartitionOffset)(nil),         // 30: kcoord.admin.v1.PartitionOffset
+	(*PlanOffsetsRequest)(nil),      // 31: kcoord.admin.v1.PlanOffsetsRequest
+	(*OffsetsToSet)(nil),            // 32: kcoord.admin.v1.OffsetsToSet
+	(*OffsetToSet)(nil),             // 33: kcoord.admin.v1.OffsetToSet
+	(*OffsetsPlan)(nil),             // 34: kcoord.admin.v1.OffsetsPlan
+	(*OfflinePartitions)(nil),       // 35: kcoord.admin.v1.OfflinePartitions
+	(*CheckOffsetsRequest)(nil),     // 36: kcoord.admin.v1.CheckOffsetsRequest
+	(*CheckOffsetsResponse)(nil),    // 37: kcoord.admin.v1.CheckOffsetsResponse
+	(*OffsetChange)(nil),            // 38: kcoord.admin.v1.OffsetChange
+	(*ApplyOffsetsResponse)(nil),    // 39: kcoord.admin.v1.ApplyOffsetsResponse
+	(*GroupInUse)(nil),              // 40: kcoord.admin.v1.GroupInUse
+	(*OffsetsDiffer)(nil),           // 41: kcoord.admin.v1.OffsetsDiffer
+	(*OffsetDifference)(nil),        // 42: kcoord.admin.v1.OffsetDifference
+	nil,                             // 43: kcoord.admin.v1.NodeCondition.SidecarsEntry
+	nil,                             // 44: kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
 }
 var file_admin_proto_depIdxs = []int32{
 	4,  // 0: kcoord.admin.v1.DescribeNodeResponse.condition:type_name -> kcoord.admin.v1.NodeCondition
 	2,  // 1: kcoord.admin.v1.DescribeNodeResponse.replicas:type_name -> kcoord.admin.v1.Replicas
 	3,  // 2: kcoord.admin.v1.Replicas.restart_risks:type_name -> kcoord.admin.v1.RestartRisks
-	18, // 3: kcoord.admin.v1.RestartRisks.unreplicated:type_name -> kcoord.admin.v1.TopicPartitions
-	18, // 4: kcoord.admin.v1.RestartRisks.at_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
-	18, // 5: kcoord.admin.v1.RestartRisks.unknown_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
-	5,  // 6: kcoord.admin.v1.NodeCondition.path_faults:type_name -> kcoord.admin.v1.PathFault
-	42, // 7: kcoord.admin.v1.NodeCondition.sidecars:type_name -> kcoord.admin.v1.NodeCondition.SidecarsEntry
-	8,  // 8: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
-	8,  // 9: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
-	9,  // 10: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
-	12, // 11: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
-	15, // 12: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
-	29, // 13: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	29, // 14: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
-	14, // 15: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
-	13, // 16: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
-	9,  // 17: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
-	18, // 18: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	18, // 19: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	16, // 20: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
-	18, // 21: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
-	17, // 22: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
-	18, // 23: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	21, // 24: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
-	22, // 25: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
-	24, // 26: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
-	18, // 27: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	29, // 28: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
-	18, // 29: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	31, // 30: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
-	32, // 31: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
-	37, // 32: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
-	34, // 33: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
-	24, // 34: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
-	18, // 35: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
-	33, // 36: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
-	43, // 37: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
-	15, // 38: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
-	41, // 39: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
-	0,  // 40: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
-	6,  // 41: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
-	10, // 42: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
-	23, // 43: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
-	26, // 44: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
-	19, // 45: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
-	27, // 46: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
-	30, // 47: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
-	33, // 48: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
-	35, // 49: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
-	1,  // 50: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
-	7,  // 51: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
-	11, // 52: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
-	25, // 53: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
-	12, // 54: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
-	20, // 55: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
-	28, // 56: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
-	33, // 57: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
-	38, // 58: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
-	36, // 59: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
-	50, // [50:60] is the sub-list for method output_type
-	40, // [40:50] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	19, // 3: kcoord.admin.v1.RestartRisks.unreplicated:type_name -> kcoord.admin.v1.TopicPartitions
+	19, // 4: kcoord.admin.v1.RestartRisks.at_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
+	19, // 5: kcoord.admin.v1.RestartRisks.unknown_min_isr:type_name -> kcoord.admin.v1.TopicPartitions
+	6,  // 6: kcoord.admin.v1.NodeCondition.path_faults:type_name -> kcoord.admin.v1.PathFault
+	43, // 7: kcoord.admin.v1.NodeCondition.sidecars:type_name -> kcoord.admin.v1.NodeCondition.SidecarsEntry
+	5,  // 8: kcoord.admin.v1.NodeCondition.failed_checks:type_name -> kcoord.admin.v1.FailedCheck
+	9,  // 9: kcoord.admin.v1.ListGroupsResponse.groups:type_name -> kcoord.admin.v1.ListedGroup
+	9,  // 10: kcoord.admin.v1.ListGroupsResponse.broker_groups:type_name -> kcoord.admin.v1.ListedGroup
+	10, // 11: kcoord.admin.v1.ListedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	13, // 12: kcoord.admin.v1.DescribeGroupsResponse.groups:type_name -> kcoord.admin.v1.DescribedGroup
+	16, // 13: kcoord.admin.v1.DescribedGroup.members:type_name -> kcoord.admin.v1.Member
+	30, // 14: kcoord.admin.v1.DescribedGroup.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	30, // 15: kcoord.admin.v1.DescribedGroup.uncommitted:type_name -> kcoord.admin.v1.PartitionOffset
+	15, // 16: kcoord.admin.v1.DescribedGroup.rebalance:type_name -> kcoord.admin.v1.Rebalance
+	14, // 17: kcoord.admin.v1.DescribedGroup.blocking:type_name -> kcoord.admin.v1.BlockingTransaction
+	10, // 18: kcoord.admin.v1.DescribedGroup.findings:type_name -> kcoord.admin.v1.Finding
+	19, // 19: kcoord.admin.v1.BlockingTransaction.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	19, // 20: kcoord.admin.v1.Member.assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	17, // 21: kcoord.admin.v1.Member.consumer:type_name -> kcoord.admin.v1.ConsumerMember
+	19, // 22: kcoord.admin.v1.ConsumerMember.target_assignment:type_name -> kcoord.admin.v1.TopicPartitions
+	18, // 23: kcoord.admin.v1.ConsumerMember.revocation:type_name -> kcoord.admin.v1.Revocation
+	19, // 24: kcoord.admin.v1.Revocation.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	22, // 25: kcoord.admin.v1.ListQuarantinedResponse.groups:type_name -> kcoord.admin.v1.QuarantinedGroup
+	23, // 26: kcoord.admin.v1.QuarantinedGroup.records:type_name -> kcoord.admin.v1.UnreadableRecord
+	25, // 27: kcoord.admin.v1.DeleteGroupRequest.command:type_name -> kcoord.admin.v1.Command
+	19, // 28: kcoord.admin.v1.ListOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	30, // 29: kcoord.admin.v1.ListOffsetsResponse.offsets:type_name -> kcoord.admin.v1.PartitionOffset
+	19, // 30: kcoord.admin.v1.PlanOffsetsRequest.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	32, // 31: kcoord.admin.v1.PlanOffsetsRequest.set:type_name -> kcoord.admin.v1.OffsetsToSet
+	33, // 32: kcoord.admin.v1.OffsetsToSet.offsets:type_name -> kcoord.admin.v1.OffsetToSet
+	38, // 33: kcoord.admin.v1.OffsetsPlan.changes:type_name -> kcoord.admin.v1.OffsetChange
+	35, // 34: kcoord.admin.v1.OffsetsPlan.left_out:type_name -> kcoord.admin.v1.OfflinePartitions
+	25, // 35: kcoord.admin.v1.OffsetsPlan.command:type_name -> kcoord.admin.v1.Command
+	19, // 36: kcoord.admin.v1.OfflinePartitions.partitions:type_name -> kcoord.admin.v1.TopicPartitions
+	34, // 37: kcoord.admin.v1.CheckOffsetsRequest.plan:type_name -> kcoord.admin.v1.OffsetsPlan
+	44, // 38: kcoord.admin.v1.CheckOffsetsResponse.notes:type_name -> kcoord.admin.v1.CheckOffsetsResponse.NotesEntry
+	16, // 39: kcoord.admin.v1.GroupInUse.members:type_name -> kcoord.admin.v1.Member
+	42, // 40: kcoord.admin.v1.OffsetsDiffer.differences:type_name -> kcoord.admin.v1.OffsetDifference
+	0,  // 41: kcoord.admin.v1.Node.DescribeNode:input_type -> kcoord.admin.v1.DescribeNodeRequest
+	7,  // 42: kcoord.admin.v1.Groups.ListGroups:input_type -> kcoord.admin.v1.ListGroupsRequest
+	11, // 43: kcoord.admin.v1.Groups.DescribeGroups:input_type -> kcoord.admin.v1.DescribeGroupsRequest
+	24, // 44: kcoord.admin.v1.Groups.DeleteGroup:input_type -> kcoord.admin.v1.DeleteGroupRequest
+	27, // 45: kcoord.admin.v1.Groups.WatchGroup:input_type -> kcoord.admin.v1.WatchGroupRequest
+	20, // 46: kcoord.admin.v1.Groups.ListQuarantined:input_type -> kcoord.admin.v1.ListQuarantinedRequest
+	28, // 47: kcoord.admin.v1.Offsets.ListOffsets:input_type -> kcoord.admin.v1.ListOffsetsRequest
+	31, // 48: kcoord.admin.v1.Offsets.PlanOffsets:input_type -> kcoord.admin.v1.PlanOffsetsRequest
+	34, // 49: kcoord.admin.v1.Offsets.ApplyOffsets:input_type -> kcoord.admin.v1.OffsetsPlan
+	36, // 50: kcoord.admin.v1.Offsets.CheckOffsets:input_type -> kcoord.admin.v1.CheckOffsetsRequest
+	1,  // 51: kcoord.admin.v1.Node.DescribeNode:output_type -> kcoord.admin.v1.DescribeNodeResponse
+	8,  // 52: kcoord.admin.v1.Groups.ListGroups:output_type -> kcoord.admin.v1.ListGroupsResponse
+	12, // 53: kcoord.admin.v1.Groups.DescribeGroups:output_type -> kcoord.admin.v1.DescribeGroupsResponse
+	26, // 54: kcoord.admin.v1.Groups.DeleteGroup:output_type -> kcoord.admin.v1.DeleteGroupResponse
+	13, // 55: kcoord.admin.v1.Groups.WatchGroup:output_type -> kcoord.admin.v1.DescribedGroup
+	21, // 56: kcoord.admin.v1.Groups.ListQuarantined:output_type -> kcoord.admin.v1.ListQuarantinedResponse
+	29, // 57: kcoord.admin.v1.Offsets.ListOffsets:output_type -> kcoord.admin.v1.ListOffsetsResponse
+	34, // 58: kcoord.admin.v1.Offsets.PlanOffsets:output_type -> kcoord.admin.v1.OffsetsPlan
+	39, // 59: kcoord.admin.v1.Offsets.ApplyOffsets:output_type -> kcoord.admin.v1.ApplyOffsetsResponse
+	37, // 60: kcoord.admin.v1.Offsets.CheckOffsets:output_type -> kcoord.admin.v1.CheckOffsetsResponse
+	51, // [51:61] is the sub-list for method output_type
+	41, // [41:51] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_admin_proto_init() }
@@ -4310,16 +4379,16 @@ func file_admin_proto_init() {
 	file_admin_proto_msgTypes[1].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[2].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[4].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[7].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[8].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[9].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[12].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[10].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[13].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[14].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[17].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[23].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[29].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[30].OneofWrappers = []any{
+	file_admin_proto_msgTypes[15].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[18].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[24].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[30].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[31].OneofWrappers = []any{
 		(*PlanOffsetsRequest_Earliest)(nil),
 		(*PlanOffsetsRequest_Latest)(nil),
 		(*PlanOffsetsRequest_Offset)(nil),
@@ -4328,17 +4397,17 @@ func file_admin_proto_init() {
 		(*PlanOffsetsRequest_Delete)(nil),
 		(*PlanOffsetsRequest_Set)(nil),
 	}
-	file_admin_proto_msgTypes[32].OneofWrappers = []any{}
 	file_admin_proto_msgTypes[33].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[37].OneofWrappers = []any{}
-	file_admin_proto_msgTypes[41].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[34].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[38].OneofWrappers = []any{}
+	file_admin_proto_msgTypes[42].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_admin_proto_rawDesc), len(file_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   44,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -254,7 +254,8 @@ type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "client-path", "brokers", "readiness", "no-leader", "silent-voter", "silent-observer", "node-warning", "quarantine", "low-feature",
 	// "downgrade", "member-check", "old-clients", "bypass", "move", "in-doubt", "waiting-markers", "long-transaction",
-	// "unserved-clients", "hanging-transaction", "shared-accident", or the kind of "finding". Later releases may add kinds.
+	// "unserved-clients", "hanging-transaction", "shared-accident", the kind of a FailedCheck, or the kind of "finding". Later releases
+	// may add kinds.
 	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// What is wrong. It ends with a period.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`

@@ -86,6 +86,9 @@ var layouts = map[kmsg.Key][]field{
 	kmsg.IncrementalAlterConfigs: layout("[z s [s z s]] z"),
 	kmsg.DescribeProducers:       layout("[s [i]]"),
 
+	// A sidecar also decodes this request, to guard its broker's settings.
+	kmsg.AlterConfigs: layout("[z s [s s]] z"),
+
 	// These layouts describe only the versions that Kafka 4 removed. kcoord does not decode later versions of these requests.
 	kmsg.Fetch:                   layout("i i i i@3 [s [i l i]]"),
 	kmsg.ListOffsets:             layout("i [s [i l i]]"),

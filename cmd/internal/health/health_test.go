@@ -53,8 +53,9 @@ func TestOtherNodes(t *testing.T) {
 		`path_faults {text: "Lost"}`:        "false [Lost.]",
 		`path_unknown: "Just started"`:      "false [the path of clients]",
 		`not_verified: "Far"`:               "true [Far.]",
-		`refuses`:                           "true [The path of clients to node 1 is not verified: that node has not answered.]",
-		`hangs`:                             "false [node 1]",
+		`node_id: 1 problem: "closed" problem_ms: 15000 failed_checks {text: "closed"}`: "false [A check of node 1 fails: closed.]",
+		`refuses`: "true [The path of clients to node 1 is not verified: that node has not answered.]",
+		`hangs`:   "false [node 1]",
 	} {
 		r := Reader{API: cli.NewAPI(follower{calls: new(int)}), SkipsLists: true}
 		r.AskNode = func(context.Context, string) (*adminpb.NodeCondition, error) {

@@ -91,10 +91,10 @@ func notVerified(a *answers) (all []string) {
 // ownProblems returns the current problems of the node that has answered the request.
 func ownProblems(c *adminpb.NodeCondition) (all []*adminpb.Problem) {
 	check := c.GetCheckCommand()
-	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // if the settings have a mistake, the readiness problem below names the cause
+	if reason := c.GetBrokersUnknown(); reason != "" && c.GetMistake() == "" { // if the settings have a mistake, its failed check names the cause
 		all = append(all, severe(newProblem("brokers", check, "This node has no broker: %s", reason)))
 	}
-	if text := c.GetProblem(); text != "" && text != c.GetBrokersUnknown() {
+	if text := readinessProblem(c); text != "" && text != c.GetBrokersUnknown() {
 		all = append(all, severe(newProblem("readiness", check, "The readiness check says: %s", text)))
 	}
 	if ids := c.GetMissingBrokers(); len(ids) > 0 {
@@ -129,7 +129,7 @@ func listenerProblems(a *answers) []*adminpb.Problem {
 func othersProblems(a *answers) (all []*adminpb.Problem) {
 	for _, n := range a.others {
 		c := n.condition
-		isNew := c.GetProblem() != "" && c.GetProblem() != a.node.GetCondition().GetProblem()
+		isNew := readinessProblem(c) != "" && c.GetProblem() != a.node.GetCondition().GetProblem()
 		if isNew && c.GetProblemMs() >= clientpath.Patience.Milliseconds() {
 			all = append(all, severe(newProblem("readiness", c.GetCheckCommand(), "The readiness check of node %d says: %s", n.id, c.GetProblem())))
 		}

@@ -44,7 +44,7 @@ func severe(p *adminpb.Problem) *adminpb.Problem {
 // problemsOf puts the problems of kcoord itself first, because they can cause the others.
 func problemsOf(a *answers, now time.Time) []*adminpb.Problem {
 	return slices.Concat(
-		pathProblems(a), ownProblems(a.node.GetCondition()), listenerProblems(a), othersProblems(a), quorumProblems(a.quorum.resp),
+		pathProblems(a), ownProblems(a.node.GetCondition()), checkProblems(a), listenerProblems(a), othersProblems(a), quorumProblems(a.quorum.resp),
 		recordProblems(a), doubtProblems(a.inDoubt.resp), refusalProblems(a), txnIDProblems(a.txns.resp),
 		hangingProblems(a), waitingMarkers(a.open.resp, now), longTransactions(a.open.resp, now),
 		sharedAccidents(a.survey.resp), groupProblems(a.survey.resp))

@@ -80,6 +80,9 @@ func namedAddress(listen string, socket net.Addr) string {
 
 func (s *server) openCertificates(l *clientListener) (err error) {
 	c, up := l.config, l.config.Upstream
+	if l.shared != nil && len(s.config.Listeners) > 1 { // each listener follows its own settings of the broker, so it must not share its stores
+		c.SSL.Prefix = c.Prefix()
+	}
 	if c.Protocol.HasTLS() {
 		if l.TLS, err = s.openStores(c.SSL); err != nil {
 			return err

@@ -37,6 +37,7 @@ func (s *server) watchClientPath() {
 	var running sync.WaitGroup
 	running.Go(func() { s.clientPath.Run(ctx, listeners, s.pathView) })
 	go s.timeProblems(ctx) // the shutdown does not wait for this goroutine, which blocks if a shard hangs
+	go s.watchTxnIDs(ctx)  // the same holds here
 	s.onClose(func(context.Context) error { cancel(); running.Wait(); return nil })
 }
 

@@ -28,7 +28,7 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 		if since := s.problemSince.Load(); since != nil {
 			c.ProblemMs = time.Since(*since).Milliseconds()
 		}
-		c.PortsAtBroker = s.portsAtBroker()
+		c.PortsAtBroker, c.FailedChecks = s.portsAtBroker(), s.failedChecks()
 		if l := s.pendingListener(); l != nil && l.finding().BrokerHasPort {
 			c.ReplicationPortAtBroker = l.address()
 		}
@@ -47,6 +47,9 @@ func (s *server) conditionReader() func(context.Context) *adminpb.NodeCondition 
 			s.describePath(ctx, c)
 		}
 		s.tryTakenPorts(ctx, c)
+		if a := s.ownBroker.answer(); a.isDenied && a.Static == nil {
+			c.NotVerified = append(c.NotVerified, "The settings of the running broker are not verified: kcoord's account needs DescribeConfigs on the cluster")
+		}
 		return c
 	}
 }

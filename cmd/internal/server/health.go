@@ -130,9 +130,8 @@ func (q *quorumNode) checkReady() error {
 	return nil
 }
 
-// warning reports low disk space, a missing leader, brokers that a gateway's clients cannot see, or missing rights. kcoord still
-// counts as ready in these cases, because it can still forward requests. Forwarding would stop if a load balancer took kcoord out
-// of service.
+// warning reports low disk space, a missing leader, or brokers that a gateway's clients cannot see. kcoord still counts as ready
+// in these cases, because it can still forward requests. Forwarding would stop if a load balancer took kcoord out of service.
 func (s *server) warning() string {
 	space, other := s.spaceWarning(), s.reachWarning()
 	if space != "" && other != "" {
@@ -141,16 +140,23 @@ func (s *server) warning() string {
 	return space + other
 }
 
-// readinessWarning returns the result of s.warning. If that is empty, it returns the first severe fault that the connection test
-// of package clientpath has found. Such a fault does not fail the readiness check, because a load balancer could then hide the
-// node permanently.
+// readinessWarning returns the result of s.warning, and the failed checks. Without these, it returns the first severe fault that the
+// connection test of package clientpath has found. Such a fault does not fail the readiness check, because a load balancer could
+// then hide the node permanently.
 func (s *server) readinessWarning() string {
+	warnings := []string{s.warning()}
+	for _, f := range s.failedChecks() {
+		if f.GetKind() != health.BrokerSettingsCheck { // that one fails the readiness check
+			warnings = append(warnings, f.GetText())
+		}
+	}
+	warning := strings.Join(slices.DeleteFunc(warnings, func(text string) bool { return text == "" }), ", and ")
 	if ports := s.portsAtBroker(); ports != nil {
-		return cmp.Or(s.warning(), "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))
+		return cmp.Or(warning, "clients bypass kcoord: the broker still has the port "+strings.Join(ports, " and "))
 	}
 	faults := s.clientPath.Latest().Faults
 	i := slices.IndexFunc(faults, func(f clientpath.Fault) bool { return f.IsSevere })
-	if warning := s.warning(); warning != "" || i < 0 {
+	if warning != "" || i < 0 {
 		return warning
 	}
 	return strings.Replace(faults[i].Text, "Clients", "clients", 1)
@@ -168,10 +174,7 @@ func (s *server) reachWarning() string {
 			return fmt.Sprintf("clients cannot see brokers %v, because gateway.listen has no port for them (see the log)", hidden)
 		}
 	}
-	if !s.config.WatchesOnly {
-		return s.upstream.MissingRights()
-	}
-	if node := s.nodes.open.Load(); node != nil {
+	if node := s.nodes.open.Load(); node != nil && s.config.WatchesOnly {
 		if err := node.Watcher().Status().Problem; err != nil {
 			return err.Error()
 		}

@@ -225,6 +225,9 @@ func (s *server) newKafka() *kafka.Server {
 		o.Layout = &s.layout
 		o.MaxSockets, o.SpareConnections = s.fileLimits.shareWithBrokers()
 	}
+	if s.config.TakesPort {
+		o.SettingsGuard = s.openOwnBroker()
+	}
 	if s.quorum != nil {
 		o.Quorum, o.Versions = s.quorum, s.quorum
 	} else {

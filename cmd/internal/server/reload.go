@@ -156,9 +156,9 @@ func (s *server) followBrokers(b config.Brokers) {
 
 // logDifferences logs the differences from the brokers' settings that have begun, changed or ended.
 func (s *server) logDifferences() {
-	before := s.differences
+	before, current := s.differences, s.current.FollowLimits(s.ownBroker.answer().Running)
 	if !s.config.WatchesOnly { // these settings matter only for clients, and watch-only mode has none
-		s.differences = slices.Concat(s.current.Differences(s.brokers), s.current.HiddenRetention(s.brokers))
+		s.differences = slices.Concat(current.Differences(s.brokers), current.HiddenRetention(s.brokers))
 	}
 	for _, d := range s.differences {
 		switch {
@@ -173,7 +173,7 @@ func (s *server) logDifferences() {
 		if slices.ContainsFunc(s.differences, func(d config.Difference) bool { return d.Key == old.Key }) {
 			continue
 		}
-		if x, _ := s.current.Explain(old.Key); old.IsHidden { // Explain fails only for an unknown key
+		if x, _ := current.Explain(old.Key); old.IsHidden { // Explain fails only for an unknown key
 			s.log.Info().Msgf("kcoord now uses %s=%s", old.Key, x.Value)
 		} else {
 			s.log.Info().Msgf("kcoord uses %s=%s, like the brokers", old.Key, x.Value)
@@ -189,6 +189,7 @@ func (s *server) configAndBrokers() (config.Config, config.Brokers) {
 }
 
 func (s *server) kafkaLimits(c config.Config) kafka.Limits {
+	c = c.FollowLimits(s.ownBroker.answer().Running)
 	ofListener := map[string]int{}
 	for _, l := range c.Listeners {
 		ofListener[l.Name] = l.MaxConnections

@@ -79,6 +79,8 @@ type server struct {
 
 	isScopeNoted atomic.Bool               // see noteFeaturesScope
 	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
+	fileProblems atomic.Pointer[[]string]  // the latest result of reloadFiles
+	hasTxnIDs    atomic.Bool               // see ownsTxnIDs
 	checkCommand string
 
 	replicationInFile string // see replicationName
@@ -89,6 +91,7 @@ type server struct {
 	logins          logins
 
 	brokerSettings *brokersettings.Watcher
+	ownBroker      ownBroker           // unused without sidecar.takes.port
 	differences    []config.Difference // the differences from the brokers' settings, as last logged
 
 	// Only the goroutine of Run changes these fields.
@@ -126,6 +129,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		reloads:       make(chan chan<- *adminpb.ReloadSettingsResponse),
 		followedFiles: make(chan config.BrokersFile, 1),
 		checkCommand:  o.CheckCommand,
+		ownBroker:     ownBroker{changes: make(chan struct{}, 1)},
 	}
 	splice.Limit(s.fileLimits.pipes)
 	bulk.Limit(memory.Setup().Bulk())
@@ -172,13 +176,16 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 			judged = nil
 			s.systemd.ready()
 		case <-tick.C:
-			s.reloadFiles()
+			s.fileProblems.Store(new(s.reloadFiles()))
 		case <-hangup:
 			s.reload("SIGHUP")
 		case answer := <-s.reloads:
 			answer <- s.reload("config reload")
 		case file := <-s.followedFiles:
 			s.noteFollowedFile(file)
+		case <-s.ownBroker.changes:
+			s.applyLimits()
+			s.logDifferences()
 		case b := <-s.brokerSettings.Updates():
 			s.followBrokers(config.Brokers(b))
 		case <-ctx.Done():

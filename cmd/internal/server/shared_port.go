@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 	"github.com/kcoord/kcoord/internal/net/heldsocket"
 	"github.com/kcoord/kcoord/internal/net/localuser"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -35,9 +37,21 @@ type sharedPort struct {
 	// isUnmoved is true if the broker had the port when it last ran. Unlike Finding.BrokerHasPort, it lasts while the broker is down.
 	isUnmoved atomic.Bool
 
+	following atomic.Pointer[following] // nil until the broker has moved
+
 	// Only inspect uses these fields.
-	followed     localuser.Socket // the broker's socket at the time when kcoord last applied the broker's TLS settings
-	limitMistake error            // a wrong connection limit in the broker's file; it lasts until the broker restarts and rereads the file
+	socket    localuser.Socket // the broker's latest socket on loopback
+	startedAt time.Time        // when kcoord first saw that socket
+	hasFile   bool             // kcoord has read the broker's file since then, and could use it
+	atStart   *ssl.Stores      // see checkNextStart
+}
+
+// following describes the settings that a listener has taken from its broker. It never changes.
+type following struct {
+	file     config.BrokersFile // as the broker has read it at its start
+	config   config.Config      // kcoord's settings with the values from that file
+	listener config.Listener    // the listener in config
+	inUse    ssl.Settings
 }
 
 func (p *sharedPort) mayOpen() bool {
@@ -131,9 +145,9 @@ func (s *server) watchSharedPorts() {
 
 // inspect checks where the broker of a shared port listens, and stores the result. It logs only changes.
 func (s *server) inspect(ctx context.Context, l *clientListener) {
-	hadPort, fileMistake := l.hasPort(), s.clearPort(l)
+	hadPort, difference := l.hasPort(), s.clearPort(ctx, l)
 	before, now := l.finding(), l.shared.Inspect(ctx)
-	now.Mistake = cmp.Or(now.Mistake, fileMistake)
+	now.Mistake = cmp.Or(now.Mistake, difference)
 	if hadPort || l.hasPort() { // kcoord itself holds the port; Inspect mistakes kcoord's socket for the broker's if both run as the same user
 		now.BrokerHasPort = false
 	}
@@ -148,52 +162,121 @@ func (s *server) inspect(ctx context.Context, l *clientListener) {
 	}
 }
 
-// clearPort checks the settings of a broker that has started on loopback, and then allows kcoord to open the broker's former
-// port. It returns an error if it finds a mistake in the configuration.
-func (s *server) clearPort(l *clientListener) error {
+// clearPort makes a listener follow a broker that listens on loopback. It allows kcoord to open the broker's former port, unless
+// the port would admit clients whom the broker refuses. It returns the first difference that remains.
+func (s *server) clearPort(ctx context.Context, l *clientListener) error {
 	p := l.shared
 	socket, hasMoved := p.Moved()
 	if !hasMoved {
 		return nil
-	} else if socket == p.followed {
-		return p.limitMistake
 	}
-	file, err := s.config.ReadBrokersFile()
-	if err != nil && l.TLS != nil { // keep the port closed, because the broker's settings may have changed to require client certificates
-		p.cleared.Store(nil)
-		return fmt.Errorf("listener %s cannot read the broker's TLS settings, so its port stays closed: %w", l.Name, err)
-	} else if err == nil {
-		err = s.followTLS(l, file)
+	if socket != p.socket {
+		p.socket, p.startedAt, p.hasFile = socket, time.Now(), false
+		s.ownBroker.awaitStart(ctx, p.startedAt)
+	} else {
+		s.ownBroker.refresh(ctx, p.startedAt)
 	}
-	switch stricter := l.config.CheckClientAuth(l.Name, file.Values); {
-	case stricter != nil && !l.config.Upstream.Protocol.HasTLS():
-		p.cleared.Store(nil)
-		return fmt.Errorf("%w, so the port stays closed: remove that setting, or set up mutual TLS in kcoord and restart it", stricter)
-	case err != nil && l.config.SSL.ChecksClients(): // keep the port closed: kcoord's old trust store may admit clients that the broker now refuses
-		return fmt.Errorf("listener %s cannot follow the broker's file, so its port stays closed: %w", l.Name, err)
-	case err != nil:
+	mayOpen, difference := s.follow(l)
+	if mayOpen {
 		p.cleared.Store(&socket)
-		return fmt.Errorf("listener %s cannot follow the broker's file, so it keeps its old settings: %w", l.Name, err)
+	} else {
+		p.cleared.Store(nil)
 	}
-	p.cleared.Store(&socket)
-	p.followed, p.limitMistake = socket, l.config.CheckLoopbackLimit(file.Values)
-	select {
-	case s.followedFiles <- file:
-	default: // another listener has just sent the same file
-	}
-	return p.limitMistake
+	return difference
 }
 
-// followTLS makes a listener use the TLS settings from the broker's properties file, which the broker has read at its start.
-func (s *server) followTLS(l *clientListener, file config.BrokersFile) error {
-	followed, err := s.config.FollowTLS(file)
-	if err != nil || l.TLS == nil {
-		return err
+const storeAdvice = "let the user kcoord read the store, and give it the passwords that server.properties has"
+
+// follow applies the broker's TLS settings to a listener, and compares the other settings.
+func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
+	p := l.shared
+	f := *cmp.Or(p.following.Load(), &following{config: s.config, listener: l.config, inUse: l.config.SSL})
+	if !p.hasFile {
+		file, err := s.config.ReadBrokersFile()
+		if err != nil && l.TLS != nil { // the broker's settings may have changed to require client certificates
+			return false, fmt.Errorf("listener %s cannot read the broker's TLS settings, so its port stays closed: %w", l.Name, err)
+		} else if err == nil {
+			err = f.useFile(s.config, file, slices.Index(s.clientListeners, l))
+		}
+		if err != nil && l.config.SSL.ChecksClients() { // kcoord's old trust store may admit clients that the broker now refuses
+			return false, fmt.Errorf("listener %s cannot follow the broker's file, so its port stays closed: %w", l.Name, err)
+		} else if err != nil {
+			difference = fmt.Errorf("listener %s cannot follow the broker's file, so it keeps its old settings: %w", l.Name, err)
+		}
 	}
-	isChanged, err := l.TLS.Use(followed.Listeners[slices.Index(s.clientListeners, l)].SSL)
-	if isChanged {
-		s.log.Info().Msgf("listener %s uses the broker's new TLS settings", l.Name)
+	b := config.OwnBroker{File: f.file, Running: s.ownBroker.since(p.startedAt)}
+	mayOpen = true
+	if wanted := f.config.RunningTLS(f.listener, b); l.TLS != nil && wanted != f.inUse {
+		switch err := useToServe(l.TLS, wanted); {
+		case err == nil:
+			f.inUse = wanted
+			s.log.Info().Msgf("listener %s uses the broker's new TLS settings", l.Name)
+		case wanted.ChecksClients() && !hasSameTrust(wanted, f.inUse):
+			mayOpen, difference = false, fmt.Errorf("listener %s cannot follow the broker's TLS settings, so its port stays closed (%w): %s", l.Name, err, storeAdvice)
+		default:
+			difference = fmt.Errorf("listener %s cannot follow the broker's TLS settings, so it keeps its old settings (%w): %s", l.Name, err, storeAdvice)
+		}
 	}
+	p.following.Store(&f)
+	other := b.Compare(f.listener, true)
+	if _, ok := errors.AsType[config.MoreOpenError](other); ok {
+		return false, fmt.Errorf("the port of listener %s stays closed, because %w", l.Name, other)
+	}
+	if difference == nil && !p.hasFile {
+		p.hasFile = true
+		select {
+		case s.followedFiles <- f.file:
+		default: // another listener has just sent the same file
+		}
+	}
+	return mayOpen, cmp.Or(difference, other, p.checkNextStart(f))
+}
+
+// useFile takes the values of the broker's file for the listener with this index.
+func (f *following) useFile(c config.Config, file config.BrokersFile, index int) error {
+	f.file = file
+	followed, err := c.FollowTLS(file)
+	if err == nil {
+		f.config, f.listener = followed, followed.Listeners[index]
+	}
+	return err
+}
+
+// checkNextStart fails if the stores in the broker's file are gone while the listener uses others. Like the broker, kcoord starts
+// with the stores in that file.
+func (p *sharedPort) checkNextStart(f following) (err error) {
+	switch start := f.listener.SSL; {
+	case !f.listener.Protocol.HasTLS(), start == f.inUse:
+	case p.atStart == nil:
+		p.atStart, err = ssl.Open(start)
+	default:
+		_, err = p.atStart.Use(start) // it decodes only files that have changed
+	}
+	if err != nil {
+		return fmt.Errorf("kcoord could not start again (%w): keep that file, or name the new one in server.properties and restart the broker", err)
+	}
+	return nil
+}
+
+func hasSameTrust(a, b ssl.Settings) bool {
+	return a.TruststoreLocation == b.TruststoreLocation && a.TruststorePassword == b.TruststorePassword && a.TruststoreCertificates == b.TruststoreCertificates
+}
+
+var errNoKeystore = errors.New("the settings name no key store")
+
+// openToServe opens the stores of a listener.
+func openToServe(settings ssl.Settings) (*ssl.Stores, error) {
+	if !settings.HasKeystore() {
+		return nil, errNoKeystore
+	}
+	return ssl.Open(settings)
+}
+
+func useToServe(stores *ssl.Stores, settings ssl.Settings) error {
+	if !settings.HasKeystore() {
+		return errNoKeystore
+	}
+	_, err := stores.Use(settings)
 	return err
 }
 
@@ -202,7 +285,7 @@ func (s *server) followTLS(l *clientListener, file config.BrokersFile) error {
 func (s *server) noteFollowedFile(file config.BrokersFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if followed, err := s.current.FollowTLS(file); err == nil { // should not fail, because followTLS has accepted the same values
+	if followed, err := s.current.FollowTLS(file); err == nil { // should not fail, because follow has accepted the same values
 		s.current = followed.Follow(s.brokers)
 	}
 }

@@ -169,7 +169,7 @@ func TestPortFollowsTheBrokersFile(t *testing.T) {
 	limited := "max.connections.per.ip=200\nssl.keystore.location=" + renewed.Keystore
 	write("server.properties", limited)
 	expectTLS(renewed, tls.VersionTLS13)
-	expectFailure(t, n, "/readyz", "add 127.0.0.1:2147483647 to the line max.connections.per.ip.overrides")
+	expectFailure(t, n, "/readyz", "add 127.0.0.1:2147483647 to max.connections.per.ip.overrides")
 
 	restartWith(limited + "\nmax.connections.per.ip.overrides=10.0.0.1:5, 127.0.0.1:2147483647")
 	expectTLS(renewed, tls.VersionTLS13)

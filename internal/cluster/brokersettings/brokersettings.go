@@ -1,5 +1,5 @@
 // Package brokersettings polls the brokers for the settings that exist both in Kafka and in kcoord. Package config decides which
-// of the brokers' values apply.
+// of the brokers' values apply. [Running] has all settings of one broker with their sources, and predicts the effect of a change.
 //
 // Each node of a quorum asks all brokers itself, even while it is a follower. So the nodes agree on the values without storing
 // them, and a new leader knows the values before it serves its first request.

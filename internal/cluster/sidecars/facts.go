@@ -185,6 +185,22 @@ func (f Facts) verifier() (broker int32, exists bool) {
 	return -1, false
 }
 
+// BypassedVerification returns a live broker that verifies transactions, and a broker that would answer it in place of its sidecar.
+// Unlike CheckVerification, it reports only what is certain, so a restart or a missing answer does not count.
+func (f Facts) BypassedVerification() (verifier, bypassed int32, exists bool) {
+	verifier, exists = f.verifier()
+	asked := f.Replicas[TransactionsTopic]
+	if f.lacksTransactionsTopic() {
+		asked = f.Live
+	}
+	for _, broker := range asked {
+		if _, hasSidecar := f.Sidecars[broker]; exists && hasSidecar && slices.Contains(f.Live, broker) && f.knowsListeners(broker) && !f.verifies(broker) {
+			return verifier, broker, true
+		}
+	}
+	return -1, -1, false
+}
+
 // startDelay is how long a new sidecar may take to join its quorum and to identify its broker.
 const startDelay = 10 * time.Second
 

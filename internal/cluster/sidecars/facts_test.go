@@ -127,3 +127,27 @@ func TestOthersOnListener(t *testing.T) {
 		t.Errorf("got %v for a sidecar that no broker advertises", got)
 	}
 }
+
+func TestBypassedVerification(t *testing.T) {
+	bypass := func(f *Facts) {
+		f.Sidecars[4], f.Settings[4][advertisedKey] = []string{"k4:9192"}, "CLIENT://k4:9192,INTERNAL://k4:9091"
+	}
+	for name, c := range map[string]struct {
+		change func(*Facts)
+		want   string
+	}{
+		"it reaches kcoord":  {func(*Facts) {}, "-1 -1 false"},
+		"bypassed":           {bypass, "3 4 true"},
+		"no topic":           {func(f *Facts) { bypass(f); f.Live = f.Live[2:]; delete(f.Replicas, TransactionsTopic) }, "3 4 true"},
+		"no broker verifies": {func(f *Facts) { bypass(f); f.Settings[3][VerificationKey] = "false" }, "-1 -1 false"},
+		"the broker is down": {func(f *Facts) { bypass(f); f.Live = f.Live[:3] }, "-1 -1 false"},
+		"unknown settings":   {func(f *Facts) { delete(f.Settings, 4) }, "-1 -1 false"},
+	} {
+		f := split()
+		f.Settings[3][VerificationKey] = "true"
+		c.change(&f)
+		if got := fmt.Sprint(f.BypassedVerification()); got != c.want {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}

@@ -102,7 +102,7 @@ func TestSidecarsWithSASLAndTLS(t *testing.T) {
 	k.Revoke(t, "kcoord")
 	s.topic = "new"
 	k.Brokers[0].CreateTopic(s.topic, 1, 3)
-	s.expect(fault{kind: "readiness", text: "account lacks the right Describe on some topics", stopsClient: true})
+	s.expect(fault{kind: "right", text: "account lacks the right Describe on some topics", stopsClient: true})
 }
 
 var ownerRights = []rig.Right{

@@ -88,7 +88,7 @@ var rules = []rule{
 	{of: []string{"internal/model/clients"}, only: []string{}, std: true, why: "the Kafka listener and the admin API share it"},
 	{of: []string{"api/kafka/internal/legacy"}, only: []string{"api/kafka/access", "api/kafka/wire", "storage/recordbatch"}, why: "a translation sees only requests and responses"},
 	{of: []string{"api/client"}, only: []string{"api/admin/adminpb"}, why: "other programs import it, so it must not depend on the server"},
-	{of: []string{"cmd/internal/config"}, only: []string{"internal/net/ssl", "internal/cluster/login", "cmd/internal/config/properties", "cmd/internal/config/timearg", "internal/text/suggest", "internal/text/yamltext", "internal/topicregex", "internal/extras/lag", "internal/extras/lag/diagnosis", "internal/model/membercheck", "coordinator/group", "coordinator/txn", "internal/text/textfile"}, why: "settings are only data"},
+	{of: []string{"cmd/internal/config"}, only: []string{"internal/net/ssl", "internal/cluster/login", "internal/cluster/brokersettings", "cmd/internal/config/properties", "cmd/internal/config/timearg", "internal/text/suggest", "internal/text/yamltext", "internal/topicregex", "internal/extras/lag", "internal/extras/lag/diagnosis", "internal/model/membercheck", "coordinator/group", "coordinator/txn", "internal/text/textfile"}, why: "settings are only data"},
 	{
 		of: []string{"cmd/internal/cli/...", "cmd/internal/extras/history"},
 		never: []string{

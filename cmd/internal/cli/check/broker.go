@@ -41,7 +41,7 @@ func (c *checker) settings(ctx context.Context) {
 		}
 	}
 	if c.config.TakesPort {
-		c.brokersTLS(of)
+		c.takenPorts(ctx)
 		c.replicaLag(values)
 	}
 	c.protocolVersion(values)

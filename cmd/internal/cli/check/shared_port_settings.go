@@ -1,47 +1,47 @@
 package check
 
 import (
+	"context"
 	"slices"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/internal/cluster/sidecars"
+	"github.com/kcoord/kcoord/internal/cluster"
+	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
 )
 
-// brokersTLS checks that kcoord's TLS listeners can replace those of the running broker. It uses the broker's live settings,
-// which may differ from its properties file.
-func (c *checker) brokersTLS(of kadm.ResourceConfig) {
-	values, isDynamic := valuesOf(of), map[string]bool{}
-	for _, e := range of.Configs {
-		isDynamic[e.Key] = e.Source == kmsg.ConfigSourceDynamicBrokerConfig || e.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+// takenPorts checks that kcoord's listeners can replace those of the running broker, whose settings may differ from its file.
+func (c *checker) takenPorts(ctx context.Context) {
+	id, brokers := c.node, c.conn.Metadata.Brokers // c.node may be another broker, unless this one advertises the sidecar
+	if c.config.NodeID >= 0 {
+		id = int32(c.config.NodeID)
+	} else if i := slices.IndexFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return addressOf(b) == c.conn.Addr }); i >= 0 {
+		id = brokers[i].NodeID
 	}
-	overriding := []string{"listeners", "listener.security.protocol.map"}
-	for name, address := range sidecars.ListenersOf(values).Advertised {
-		i := slices.IndexFunc(c.config.Listeners, func(l config.Listener) bool { return advertisedBy(l) == address || l.Name == name })
-		if i < 0 || !c.config.Listeners[i].Protocol.HasTLS() {
-			continue
-		}
-		l, prefix := c.config.Listeners[i], "listener.name."+strings.ToLower(name)+"."
-		if err := l.CheckClientAuth(name, values); err != nil {
-			c.add(Fail, "kcoord admits clients without a certificate: %v. Set up mutual TLS in kcoord (%s#set-up-mutual-tls).", err, securityPage)
-		}
-		if !c.hasNotMoved(l) {
-			continue
-		}
-		if key := prefix + "ssl.keystore.location"; values[key] != l.SSL.KeystoreLocation {
-			overriding = append(overriding, key)
-		}
-		if l.SSL.ChecksClients() {
-			overriding = append(overriding, prefix+"ssl.truststore.location")
-		}
+	own := cluster.RequestorFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+		req.SetVersion(1) // the first version with the sources of the values
+		return c.conn.Ask(req)
+	})
+	running, err := brokersettings.ReadRunning(ctx, own, id)
+	if err != nil {
+		c.add(Fail, "kcoord cannot compare its listeners with those of broker %d: %s. Set node.id to the id of this machine's broker.", id, ShortError(err))
+		return
 	}
-	overriding = slices.DeleteFunc(overriding, func(key string) bool { return !isDynamic[key] })
-	if c.unmoved != nil && len(overriding) > 0 {
-		slices.Sort(overriding)
-		c.add(Fail, "These settings of the broker were changed with kafka-configs, so its move would cut off its clients: %s. "+
-			"Put their values into server.properties, restart the broker, and delete them with kafka-configs.", strings.Join(overriding, ", "))
+	file, _ := c.config.ReadBrokersFile() // the file was read a moment ago, with kcoord's settings
+	c.compareWith(ctx, config.OwnBroker{File: file, Running: running})
+}
+
+// compareWith reports the differences that kcoord cannot follow. The later checks see the settings that it does follow.
+func (c *checker) compareWith(ctx context.Context, b config.OwnBroker) {
+	followed := slices.Clone(c.config.Listeners)
+	for i, l := range c.config.Listeners {
+		if err := b.Compare(l, !c.hasNotMoved(l)); err != nil {
+			c.add(Fail, "kcoord's ports would not behave as the broker's: %v.", err)
+		}
+		followed[i].SSL = c.config.RunningTLS(l, b)
 	}
+	c.config = c.config.FollowLimits(b.Running)
+	c.config.Listeners = followed
+	c.keystores(ctx)
 }

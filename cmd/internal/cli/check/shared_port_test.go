@@ -7,12 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/internal/net/ssl"
+	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
@@ -32,47 +30,17 @@ func TestToolsUseTheSharedPort(t *testing.T) {
 	}
 }
 
-func TestBrokersTLS(t *testing.T) {
-	const own, dynamic = "listener.name.client.", "dynamic "
-	for _, c := range []struct {
-		protocol   config.Protocol
-		clientAuth string
-		broker     string
-		want       string
-	}{
-		{config.SSL, "none", "ssl.client.auth=required", "admits clients without a certificate"},
-		{config.SSL, "requested", own + "ssl.client.auth=REQUIRED", "admits clients without a certificate"},
-		{config.SASLSSL, "none", own + "ssl.client.auth=required", "admits clients without a certificate"},
-		{config.SASLSSL, "none", "ssl.client.auth=required", ""},
-		{config.SSL, "required", "ssl.client.auth=required", ""},
-		{config.Plaintext, "none", "ssl.client.auth=required", ""},
-		{config.SSL, "none", dynamic + own + "ssl.keystore.location=/new.p12", own + "ssl.keystore.location."},
-		{config.SSL, "none", dynamic + own + "ssl.keystore.location=/broker.p12", ""},
-		{config.SSL, "required", dynamic + own + "ssl.truststore.location=/ca.p12", own + "ssl.truststore.location."},
-		{config.SSL, "none", dynamic + own + "ssl.truststore.location=/ca.p12", ""},
-		{config.Plaintext, "none", dynamic + "listeners=CLIENT://:9093", "cut off its clients: listeners."},
-	} {
-		setting, isDynamic := strings.CutPrefix(c.broker, dynamic)
-		key, value, _ := strings.Cut(setting, "=")
-		entry := kadm.Config{Key: key, Value: &value, Source: kmsg.ConfigSourceStaticBrokerConfig}
-		if isDynamic {
-			entry.Source = kmsg.ConfigSourceDynamicBrokerConfig
-		}
-		checker := &checker{unmoved: []string{"CLIENT"}}
-		checker.config.Listeners = []config.Listener{{Name: "CLIENT", Protocol: c.protocol, SSL: ssl.Settings{ClientAuth: c.clientAuth, KeystoreLocation: "/broker.p12"}}}
-		settings := kadm.ResourceConfig{Configs: []kadm.Config{{Key: "advertised.listeners", Value: new("CLIENT://kafka1:9093")}, entry}}
-		checker.brokersTLS(settings)
-		if c.want != "" {
-			expect(t, checker.found, Fail, c.want)
-		} else if checker.found != nil {
-			t.Errorf("%+v: %v", c, checker.found)
-		}
-		checker.unmoved, checker.found = []string{"BROKERS"}, nil
-		checker.brokersTLS(settings)
-		if strings.Contains(c.want, "store.location") && checker.found != nil {
-			t.Errorf("%+v, after that listener has moved: %v", c, checker.found)
-		}
-	}
+func TestSettingsFromTheCommandLine(t *testing.T) {
+	store := ssltest.NewCA(t, "ca").Issue(t, "broker").Keystore
+	planned := load(t, "upstream=127.0.0.1:19093", "listeners=SSL://0.0.0.0:9093", "advertise=kafka1:9093", "sidecar.takes.port=true", "sidecar.broker.user=0",
+		"ssl.keystore.location="+store)
+	c := &checker{config: planned, unmoved: []string{"SSL"}}
+	c.compareWith(t.Context(), config.OwnBroker{Running: brokersettings.Running{
+		Static:   map[string]string{"advertised.listeners": "SSL://public1:9093"},
+		OfBroker: map[string]string{"listener.name.ssl.ssl.keystore.location": "/missing.p12"},
+	}})
+	expect(t, c.found, Fail, "advertises public1:9093")
+	expect(t, c.found, Fail, "/missing.p12")
 }
 
 func TestListenerThatAdmitsOnlyBrokers(t *testing.T) {

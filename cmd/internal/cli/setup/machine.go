@@ -82,7 +82,7 @@ const kcoordUnit = guard.SidecarUnit
 type unit map[string]string
 
 func (m Machine) unit(ctx context.Context, name string) (unit, error) {
-	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload,BindsTo,User,Group,SupplementaryGroups,DynamicUser,MainPID,Wants", "--", name)
+	text, err := m.run(ctx, nil, nil, "systemctl", "show", "--property=Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload,BindsTo,User,Group,SupplementaryGroups,DynamicUser,MainPID,Wants,ExecStart", "--", name)
 	return guard.Properties(text), err
 }
 

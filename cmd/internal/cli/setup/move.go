@@ -132,6 +132,9 @@ func writeCopy(ctx context.Context, m Machine, r record, at paths) error {
 	if err != nil {
 		return err
 	}
+	if err := refuseOverrides(u["ExecStart"], r.Lines, r.Properties); err != nil {
+		return err
+	}
 	owner, err := m.userOf(ctx, u)
 	if err != nil {
 		return err

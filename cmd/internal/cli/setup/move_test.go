@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/config/properties"
 )
 
@@ -157,7 +158,7 @@ func TestSidecarSeesTheLinesOfTheMove(t *testing.T) {
 	s.appendTo(s.options.Properties, "max.connections.per.ip=10\n")
 	s.mustInit()
 	file, err := s.load().ReadBrokersFile()
-	if err := cmp.Or(err, s.load().Listeners[0].CheckLoopbackLimit(file.Values)); err != nil {
+	if err := cmp.Or(err, (config.OwnBroker{File: file}).CompareLimits(s.load().Listeners[0], true)); err != nil {
 		t.Error(err)
 	}
 }

@@ -71,7 +71,7 @@ type step struct {
 // Prepare returns the plan for a machine. It changes nothing.
 func Prepare(ctx context.Context, m Machine, o Options) (p *Plan, err error) {
 	p = &Plan{machine: m, options: o, paths: pathsBelow(m.root)}
-	for _, stage := range []func(context.Context) error{p.readMachine, p.readBroker, p.planGroups, p.planFiles, p.planService, p.planMove} {
+	for _, stage := range []func(context.Context) error{p.readMachine, p.readBroker, p.planGroups, p.planFiles, p.checkOverrides, p.planService, p.planMove} {
 		if err := cmp.Or(stage(ctx), p.err); err != nil {
 			return nil, err
 		}

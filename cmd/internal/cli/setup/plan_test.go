@@ -139,7 +139,7 @@ func (s *site) run(_ context.Context, as *syscall.Credential, _ io.Writer, comma
 	s.calls = append(s.calls, text)
 	switch {
 	case s.failing != "" && strings.Contains(text, s.failing):
-		return "", errors.New("it has failed")
+		return s.findings, errors.New("it has failed")
 	case command[1] == "check":
 		return s.findings, nil
 	case command[1] == "storage":

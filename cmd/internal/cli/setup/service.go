@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"github.com/kcoord/kcoord/cmd/internal/cli/guard"
+	"github.com/kcoord/kcoord/cmd/internal/health"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
@@ -72,16 +73,22 @@ func (p *Plan) check(ctx context.Context, out io.Writer) error {
 		Findings []struct{ Level, Text, Settings, Command string }
 	}
 	_ = json.Unmarshal([]byte(text), &report) // without a report, err has the reason
+	var hasOwnFailure, hasOldFailure bool
 	for _, f := range report.Findings {
-		if f.Level == "OK" {
+		switch {
+		case f.Level == "OK":
 			continue
+		case f.Level == "FAIL" && strings.HasPrefix(f.Text, health.FromRunning): // that kcoord has the old files, which this run may correct
+			f.Level, hasOldFailure = "WARN", true
+		case f.Level == "FAIL":
+			hasOwnFailure = true
 		}
 		say(out, "%s: %s", f.Level, f.Text)
 		for line := range strings.Lines(f.Settings + f.Command) {
 			say(out, "  %s", strings.TrimSuffix(line, "\n"))
 		}
 	}
-	if err != nil {
+	if err != nil && (hasOwnFailure || !hasOldFailure) {
 		return fmt.Errorf("%w: correct what has failed (`kcoord rights` prints the commands for all rights), and run kcoord init again", err)
 	}
 	return nil

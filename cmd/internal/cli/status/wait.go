@@ -40,8 +40,8 @@ type WaitCommand struct {
 
 // Help returns the details for --help.
 func (*WaitCommand) Help() string {
-	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk, " +
-		"the addresses for clients that have worked before work again, all voters are up to date, no observer is gone, the brokers answer, and all their replicas are in sync. " +
+	return "Point it at the kcoord that you have restarted. It waits until that kcoord serves without a warning such as a full disk or an unreadable key store, " +
+		"each port that it has taken completes a TLS handshake, the addresses for clients that have worked before work again, all voters are up to date, no observer is gone, the brokers answer, and all their replicas are in sync. " +
 		"It says Ready only if the next restart stops no partition. Otherwise it names the partitions that have no replica to spare, " +
 		"and exits with 3 if one of them has several replicas. " +
 		"It sees only the topics that kcoord's account may describe, and does not ask Kafka's controllers. " +
@@ -165,6 +165,9 @@ func (w *waiter) ask(ctx context.Context, api cli.API) (reason string, err error
 	}
 	if reason := cmp.Or(c.GetBrokersUnknown(), c.GetProblem(), c.GetPathUnknown()); reason != "" {
 		return reason, nil
+	}
+	if failed := c.GetFailedChecks(); len(failed) > 0 {
+		return table.Plain(failed[0].GetText()), nil
 	}
 	for _, f := range c.GetPathFaults() {
 		if !f.GetBypass() { // a bypass (an address that leads directly to a broker) lasts until the last broker has restarted, so do not wait for it

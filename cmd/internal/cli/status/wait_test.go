@@ -47,6 +47,7 @@ func TestWaitDoesNotEndDuringAFault(t *testing.T) {
 		{"DescribeNode", `condition {} replicas {silent_brokers: 2 silent_reason: "refused"}`, "these brokers do not answer at their advertised addresses: 2 (broker 2: refused)"},
 		{"DescribeNode", `condition {path_unknown: "clients may not reach node 2"} replicas {}`, "clients may not reach node 2"},
 		{"DescribeNode", `condition {path_faults {text: "Clients cannot reach node 2"}} replicas {}`, "clients cannot reach node 2"},
+		{"DescribeNode", `condition {failed_checks {text: "the store is gone"}} replicas {}`, "the store is gone"},
 		{"DescribeNode", "unavailable", "the broker is gone"},
 		{"DescribeNode", "hang", "no kcoord responds on a:1"},
 		{"DescribeQuorum", `leader_id: -1`, "the quorum has no leader"},
