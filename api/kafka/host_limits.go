@@ -29,7 +29,7 @@ type hostLimits struct {
 var errOldSession = fmt.Errorf("%w, so it must open a new fetch session, whose topics kcoord can check", hostacl.ErrRefused)
 
 // checkHost returns an error if an ACL that names a host forbids the request. n is the size of the request in bytes. a is nil if
-// the API is unknown.
+// the API is unknown. If any ACL has changed, checkHost also drops the connection's cached rights.
 func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 	key := kmsg.Key(h.Key)
 	if c.isRelayed || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || !c.Authorizes() {
@@ -43,6 +43,9 @@ func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 		limits, err := c.limitsIn(set)
 		if err != nil {
 			return err
+		}
+		if c.hostLimits.of != nil {
+			c.forgetRights()
 		}
 		c.hostLimits = hostLimits{Limits: limits, of: set}
 	}
@@ -74,7 +77,10 @@ func (c *conn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
 	if caller.Principal == "" && c.session == nil && c.certificate == nil {
 		caller.Principal = ssl.Anonymous
 	}
-	return set.LimitsOf(hostacl.Client{Principal: caller.Principal, Addr: c.nc.RemoteAddr(), Via: c.broker.LocalAddr(), Broker: c.AskBroker(), Versions: c.brokerVersions()})
+	return set.LimitsOf(hostacl.Client{
+		Principal: caller.Principal, Addr: c.nc.RemoteAddr(), Via: c.broker.LocalAddr(), Broker: c.AskBroker(), Versions: c.brokerVersions(),
+		IsAtSidecar: c.srv.o.Layout != nil,
+	})
 }
 
 // checkNames checks the resources that a request names against the ACLs for the client's host. It reads the whole request, but

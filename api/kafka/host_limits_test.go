@@ -26,12 +26,14 @@ var aliceMayDoAll = []string{
 	"allow User:alice * all topic *", "allow User:alice * all group *", "allow User:alice * all transactionalid *", "allow User:alice * all cluster kafka-cluster",
 }
 
-// hostServer has a broker with the topics "open" and "secret", which grants all rights.
+// hostServer has a broker with the topics "open" and "secret", which grants all rights but those on the name revoked.
 type hostServer struct {
 	*testServer
 
 	mu        sync.Mutex
 	acls      []string
+	revoked   string
+	options   func(*Options)           // may be nil
 	hidesACLs func(isClient bool) bool // nil: everyone may read them
 	forwarded []kmsg.Request           // on the connections of clients
 }
@@ -46,7 +48,11 @@ func (s *hostServer) run(t *testing.T, test func(*testing.T, *hostServer)) {
 		s.up = upstream.Open(upstream.Options{WatchHostACLs: true, Dial: func(context.Context) (net.Conn, error) { return s.dial(false), nil }})
 		defer s.up.Close()
 		<-s.up.Ready()
-		s.srv = New(Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up, Log: zerolog.New(s.log)})
+		o := Options{Node: testNode{s.coordinator, noTransactions{}}, Upstream: s.up, Log: zerolog.New(s.log)}
+		if s.options != nil {
+			s.options(&o)
+		}
+		s.srv = New(o)
 		defer s.srv.Shutdown(t.Context())
 		test(t, s)
 	})
@@ -102,7 +108,7 @@ func (s *hostServer) answer(req kmsg.Request, isClient bool) kmsg.Response {
 		}
 		return &kmsg.DescribeACLsResponse{Resources: accesstest.ACLs(slices.Concat(aliceMayDoAll, s.acls)...)}
 	}
-	if resp, err := accesstest.Allowing(func(string) bool { return true }).Ask(req); err == nil {
+	if resp, err := accesstest.Allowing(func(name string) bool { return name == "" || name != s.revoked }).Ask(req); err == nil {
 		return resp
 	}
 	return req.ResponseKind()
@@ -113,6 +119,14 @@ func (s *hostServer) clientAt(host string) *client {
 	dial := func(context.Context, int32, *x509.Certificate) (net.Conn, error) { return s.dial(true), nil }
 	s.srv.start(newConn(s.srv, relayedSocket{far, &net.TCPAddr{IP: net.ParseIP(host)}}, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
 	return &client{t: s.t, nc: near}
+}
+
+// change changes the broker, and waits until kcoord has read the ACLs again.
+func (s *hostServer) change(f func()) {
+	s.mu.Lock()
+	f()
+	s.mu.Unlock()
+	time.Sleep(6 * time.Second) // fake time
 }
 
 // takeForwarded returns the requests that clients have caused since the previous call.
@@ -214,10 +228,7 @@ func TestNewACLEndsFetchSessions(t *testing.T) {
 		if got := s.takeForwarded(); len(got) != 2 || got[0].(*kmsg.FetchRequest).SessionEpoch != 0 {
 			t.Errorf("without ACLs for hosts, the broker got %+v", got)
 		}
-		s.mu.Lock()
-		s.acls = []string{"deny User:alice 10.0.0.7 read topic secret"}
-		s.mu.Unlock()
-		time.Sleep(6 * time.Second) // fake time
+		s.change(func() { s.acls = []string{"deny User:alice 10.0.0.7 read topic secret"} })
 		consumer.send(12, &kmsg.FetchRequest{ReplicaID: -1, SessionID: 5, SessionEpoch: 1})
 		consumer.closed()
 		shareConsumer.send(1, &kmsg.ShareFetchRequest{ShareSessionEpoch: 1})
@@ -284,6 +295,50 @@ func TestAccountMayNotReadTheACLs(t *testing.T) {
 				t.Errorf("%+v: %v", c, err)
 			}
 			client.nc.Close()
+		})
+	}
+}
+
+func TestChangeOfACLsDropsCachedRights(t *testing.T) {
+	(&hostServer{options: func(o *Options) { o.AllowFor = time.Hour }}).run(t, func(t *testing.T, s *hostServer) {
+		c := s.clientAt(otherHost)
+		beat := func() int16 { return do[*kmsg.HeartbeatResponse](c, 4, &kmsg.HeartbeatRequest{Group: "g"}).ErrorCode }
+		beat()
+		s.change(func() { s.forwarded = nil })
+		if code, asked := beat(), s.takeForwarded(); code != 0 || asked != nil {
+			t.Errorf("without a change: error code %d, and the broker got %+v", code, asked)
+		}
+		s.change(func() { s.acls, s.revoked = []string{"deny User:alice * read group g"}, "g" })
+		if code := beat(); code != kerr.GroupAuthorizationFailed.Code {
+			t.Errorf("after the change: error code %d", code)
+		}
+	})
+}
+
+func TestReplicationOutlastsUnknownACLs(t *testing.T) {
+	for name, c := range map[string]struct {
+		host, revoked         string
+		isSidecar, isAdmitted bool
+	}{
+		"broker":                  {otherHost, "", true, true},
+		"broker at a denied host": {deniedHost, "", true, false},
+		"client":                  {otherHost, "kafka-cluster", true, false},
+		"gateway":                 {otherHost, "", false, false},
+	} {
+		s := &hostServer{acls: []string{"deny User:alice 10.0.0.7 clusteraction cluster kafka-cluster"}, revoked: c.revoked}
+		if c.isSidecar {
+			s.options = func(o *Options) { o.Layout = &splitQuorum{} }
+		}
+		s.run(t, func(t *testing.T, s *hostServer) {
+			s.change(func() {})
+			s.change(func() { s.hidesACLs = func(bool) bool { return true } })
+			time.Sleep(time.Minute) // fake time
+			client, req := s.clientAt(c.host), consumerFetch("open", 0, -1)
+			req.ReplicaID = 2
+			client.send(11, req)
+			if _, _, err := client.raw(); (err == nil) != c.isAdmitted {
+				t.Errorf("%s: %v", name, err)
+			}
 		})
 	}
 }

@@ -10,7 +10,8 @@
 // kcoord refuses a request if an ACL for a host withholds a necessary right at the client's address. This decision does not use
 // kcoord's own address, which a NAT may change.
 //
-// While the ACLs are unknown, kcoord admits only the clients at its own address, and those that may read the ACLs themselves.
+// While the ACLs are unknown, kcoord admits only the clients at its own address, those that may read the ACLs themselves, and
+// brokers.
 //
 // Requests that list all names are an exception. The broker filters such a list for kcoord's address. So kcoord refuses the
 // request only if that address may see more names than the client's.

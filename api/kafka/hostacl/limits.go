@@ -21,6 +21,8 @@ type Client struct {
 	Broker    access.Broker // the client's own connection
 
 	Versions *kmsg.ApiVersionsResponse // the broker's API versions; if nil, the client is refused while the ACLs are unknown
+
+	IsAtSidecar bool // brokers and other nodes of kcoord connect to this port too
 }
 
 // Limits are the rights that a client lacks at its address because of ACLs for hosts. A nil Limits denies nothing.
@@ -42,7 +44,7 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 		return nil, nil
 	}
 	if s.unknown != nil {
-		return s.askAs(c)
+		return s.limitsWhileUnknown(c)
 	}
 	if l.isUnnamed {
 		l.principals = slices.DeleteFunc(slices.Sorted(maps.Keys(s.ofPrincipal)), func(p string) bool { return !l.gainsAny(p) })
@@ -63,9 +65,10 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	return l, nil
 }
 
-// askAs reads the ACLs with the client's own rights, and returns the client's limits. It is the fallback if kcoord's account
-// could not read the ACLs. It lets an administrator connect and repair kcoord's account.
-func (s *Set) askAs(c Client) (*Limits, error) {
+// limitsWhileUnknown refuses the client, with two exceptions. A client that may read the ACLs gets the limits that they give it,
+// so an administrator can repair kcoord's account. And a sidecar applies the last known ACLs to a client with CLUSTER_ACTION, so
+// replication goes on.
+func (s *Set) limitsWhileUnknown(c Client) (*Limits, error) {
 	if c.Versions != nil {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
 			return read.LimitsOf(c)
@@ -73,7 +76,23 @@ func (s *Set) askAs(c Client) (*Limits, error) {
 			return nil, err
 		}
 	}
+	if c.IsAtSidecar {
+		if isBroker, err := access.Allowed(c.Broker, access.ClusterAction, access.Cluster); err != nil {
+			return nil, err
+		} else if isBroker {
+			return s.lastKnown.limitsOfBroker(c)
+		}
+	}
 	return nil, fmt.Errorf("%w: %w", ErrUnknown, s.unknown)
+}
+
+// limitsOfBroker is like LimitsOf, but refuses a client that lacks CLUSTER_ACTION at its own address.
+func (s *Set) limitsOfBroker(c Client) (*Limits, error) {
+	l, err := s.LimitsOf(c)
+	if l.Denies(cluster, clusterAction, access.Cluster) {
+		return nil, fmt.Errorf("%w: %s", ErrRefused, l.causes[right{cluster, clusterAction}])
+	}
+	return l, err
 }
 
 // ErrUnknown means that kcoord refuses a client because the ACLs cannot be read. Errors wrap it.

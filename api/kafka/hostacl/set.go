@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,20 +18,29 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// Set holds all ACLs of a cluster, provided that at least one of them names a host. Otherwise it is empty. A Set never changes.
+// Set holds all ACLs of a cluster, provided that at least one of them names a host. Otherwise it is empty, and has only their
+// digest. A Set never changes.
 type Set struct {
 	all         []*ACL // sorted
 	ofPrincipal map[string][]*ACL
 	byPattern   map[indexKey][]*ACL
 	patterns    map[pattern]bool // the patterns of all ACLs, even of those whose host matches no address
 
-	longestPrefix int   // in bytes
-	unknown       error // why the ACLs could not be read, or nil
+	longestPrefix int    // in bytes
+	digest        uint64 // the sum of the hashes of all ACLs, so their order does not matter
+
+	unknown   error // why the ACLs could not be read, or nil
+	lastKnown *Set  // set only with unknown
 }
 
+var digestSeed = maphash.MakeSeed()
+
 // Unknown returns the Set to use if kcoord could not read the ACLs. The Set does not count as empty, because one of the unread
-// ACLs may name a host.
-func Unknown(reason error) *Set { return &Set{unknown: reason} }
+// ACLs may name a host. The argument previous is the Set that was in use until now, or nil.
+func Unknown(reason error, previous *Set) *Set {
+	previous = cmp.Or(previous, &Set{})
+	return &Set{unknown: reason, lastKnown: cmp.Or(previous.lastKnown, previous)}
+}
 
 type indexKey struct {
 	principal string
@@ -82,13 +91,14 @@ func newSet(resources []kmsg.DescribeACLsResponseResource, hasRanges bool) *Set 
 			if a.Host != wildcard {
 				a.addresses = parseHost(a.Host, hasRanges)
 			}
+			s.digest += maphash.Comparable(digestSeed, *a)
 			if a.Host == wildcard || a.addresses.IsValid() {
 				s.all = append(s.all, a)
 			}
 		}
 	}
 	if s.WithHosts() == nil {
-		return &Set{}
+		return &Set{digest: s.digest}
 	}
 	slices.SortFunc(s.all, compareACLs)
 	for _, a := range s.all {
@@ -115,9 +125,9 @@ func (s *Set) IsEmpty() bool { return len(s.all) == 0 && s.unknown == nil }
 // WhyUnknown returns the reason why the ACLs could not be read, or nil if they were read.
 func (s *Set) WhyUnknown() error { return s.unknown }
 
-// Equal reports whether two sets are known, and have the same ACLs.
+// Equal reports whether two sets are known, and have the same ACLs. It also compares the ACLs that name no host.
 func (s *Set) Equal(other *Set) bool {
-	return s.unknown == nil && other.unknown == nil && maps.Equal(s.patterns, other.patterns) && slices.EqualFunc(s.all, other.all, func(a, b *ACL) bool { return *a == *b })
+	return s.unknown == nil && other.unknown == nil && s.digest == other.digest
 }
 
 // WithHosts returns the ACLs that name a host, sorted by principal and host. It leaves out those that Kafka applies to no address.

@@ -22,12 +22,20 @@ const (
 	aclPauseFactor = 100
 )
 
-// The pauses after a broker has refused to show its ACLs. Brokers log each refusal, so kcoord asks less often unless clients are
-// waiting. If kcoord's account lacks the right, the pause is short, because an operator may grant the right soon. If the broker's
-// authorizer does not support ACLs, the pause is long, because that is unlikely to change.
+// The pauses after several failed reads of the ACLs. Brokers log each failure, so kcoord asks less often unless clients are
+// waiting. If the broker's authorizer does not support ACLs, the pause is long, because that is unlikely to change.
 const (
-	deniedACLPause      = time.Minute
+	failedACLPause      = time.Minute
 	unsupportedACLPause = 10 * time.Minute
+)
+
+// These constants say how long kcoord uses ACLs that it can no longer read. Afterwards the ACLs are unknown, which stops clients.
+const (
+	// maxDeniedACLTime applies if the account lacks the right. It is enough for a tool that deletes ACLs and creates them again.
+	maxDeniedACLTime = 10 * time.Second
+	// maxFailedACLTime applies to failed logins and to errors of the broker, which often end by themselves. It does not apply if
+	// no ACL has named a host: an outage of a token endpoint must not stop the producers of such a cluster.
+	maxFailedACLTime = 5 * time.Minute
 )
 
 // maxACLFailures limits the failed reads of the ACLs in a row. If a running broker leaves this many reads unanswered, kcoord
@@ -43,10 +51,11 @@ type hostACLs struct {
 	problem atomic.Pointer[string] // why the latest read has failed, and what to do
 
 	// Only watchHostACLs uses these fields.
-	failures  int   // the number of failed reads in a row; starts again when wasHidden changes
-	wasHidden bool  // true if the broker refused the latest failed read (hostacl.ErrHidden), false if it did not answer
-	hadAny    bool  // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
-	reported  *bool // the latest value for which Options.OnHostACLs has returned no error
+	failures  int       // the number of failed reads in a row; starts again when wasHidden changes
+	wasHidden bool      // true if the broker refused the latest failed read (hostacl.ErrHidden), false if it did not answer
+	hadAny    bool      // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
+	keptSince time.Time // when kcoord gave up on the first read after the latest successful one; zero if it has not
+	reported  *bool     // the latest value for which Options.OnHostACLs has returned no error
 }
 
 func (h *hostACLs) init(isWatched bool) {
@@ -58,16 +67,14 @@ func (h *hostACLs) init(isWatched bool) {
 }
 
 // assumedNoACLs is the empty set of ACLs that kcoord assumes if an authorizer has answered only with errors. kcoord drops this
-// assumption if the broker later denies it the right to read the ACLs. The other empty set, noACLs, stays in use after such a
-// denial.
+// assumption at once if the broker later denies it the right to read the ACLs.
 var noACLs, assumedNoACLs = &hostacl.Set{}, &hostacl.Set{}
 
 var errACLsUnknown = fmt.Errorf("%w: it has not shown its ACLs yet", ErrUnavailable)
 
 // HostACLs returns the latest ACLs. It returns the same pointer until they change. It waits only if no broker has answered yet.
 //
-// If kcoord's account cannot log in or may not read the ACLs, HostACLs returns the last ACLs that kcoord has read. If kcoord has
-// read none since it started, the ACLs count as unknown, or as empty if Options.HadHostACLs is false.
+// If kcoord cannot read the ACLs from a running broker, they become unknown: see keepHostACLs.
 func (b *Broker) HostACLs(ctx context.Context) (*hostacl.Set, error) {
 	h := &b.hostACLs
 	if set := h.set.Load(); set != nil {
@@ -154,6 +161,7 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 			b.o.Log.Warn().Err(err).Msg("the brokers' authorizer shows no ACLs, so its rules for hosts apply to kcoord's address: enforce them with a firewall")
 		}
 		h.problem.Store(nil)
+		h.keptSince = time.Time{}
 		return min(minACLPause<<min(h.failures-1, 10), unsupportedACLPause) // the error may be temporary
 	}
 	advice := "see the brokers' logs"
@@ -162,22 +170,29 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		h.set.CompareAndSwap(assumedNoACLs, nil)
 	}
 	b.keepHostACLs(err, advice)
-	if h.set.Load().WhyUnknown() != nil { // clients are waiting
+	if isDenied || h.set.Load().WhyUnknown() != nil { // clients are waiting, or soon will be
 		return minACLPause
 	}
-	return deniedACLPause
+	return failedACLPause
 }
 
-// keepHostACLs lets clients continue with the previous ACLs, if kcoord knows them. It logs each problem once.
+// keepHostACLs lets clients continue with the previous ACLs for a limited time, and then makes the ACLs unknown. It logs each
+// problem once.
 func (b *Broker) keepHostACLs(cause error, advice string) {
 	h := &b.hostACLs
-	if had := b.o.HadHostACLs; had != nil && !*had {
+	isDenied := errors.Is(cause, kerr.ClusterAuthorizationFailed)
+	if had := b.o.HadHostACLs; had != nil && !*had && !isDenied {
 		h.set.CompareAndSwap(nil, noACLs)
 	}
+	if h.keptSince.IsZero() {
+		h.keptSince = time.Now()
+	}
+	age := time.Since(h.keptSince)
+	isStale := isDenied && age >= maxDeniedACLTime || h.hadAny && age >= maxFailedACLTime
 	problem := "kcoord cannot read the ACLs, so new ACLs for hosts do not hold: " + advice
-	if known := h.set.Load(); known == nil || known.WhyUnknown() != nil {
+	if known := h.set.Load(); known == nil || known.WhyUnknown() != nil || isStale {
 		problem = "kcoord cannot read the ACLs, so it refuses clients from other addresses than its own: " + advice
-		h.set.Store(hostacl.Unknown(errors.New(problem))) // store a new value each time: when the pointer changes, kcoord tries again to read the ACLs over each client's own connection
+		h.set.Store(hostacl.Unknown(errors.New(problem), known)) // store a new value each time: when the pointer changes, kcoord tries again to read the ACLs over each client's own connection
 	}
 	if old := h.problem.Swap(&problem); old == nil || *old != problem {
 		b.o.Log.Error().Err(cause).Msg(problem)
@@ -186,7 +201,7 @@ func (b *Broker) keepHostACLs(cause error, advice string) {
 
 func (b *Broker) storeHostACLs(set *hostacl.Set) {
 	h, areAny := &b.hostACLs, !set.IsEmpty()
-	h.hadAny = areAny
+	h.hadAny, h.keptSince = areAny, time.Time{}
 	h.problem.Store(nil)
 	if b.o.OnHostACLs != nil && (h.reported == nil || *h.reported != areAny) && b.o.OnHostACLs(areAny) == nil {
 		h.reported = &areAny

@@ -36,9 +36,9 @@ func TestHostACLsOutlastFailures(t *testing.T) {
 		if err != nil || first.IsEmpty() {
 			t.Fatal(first, err)
 		}
-		for _, answer := range []func() kmsg.Response{showing(0, plainGrant, hostDenial), showing(kerr.ClusterAuthorizationFailed.Code), func() kmsg.Response { return nil }} {
+		for _, answer := range []func() kmsg.Response{showing(0, plainGrant, hostDenial), func() kmsg.Response { return nil }} {
 			b.with(func() { b.acls = answer })
-			time.Sleep(5 * time.Minute) // fake time
+			time.Sleep(4 * time.Minute) // fake time
 			if set, _ := up.HostACLs(t.Context()); set != first {
 				t.Errorf("the ACLs have changed to %v", set)
 			}
@@ -62,7 +62,7 @@ func TestUnreadableACLs(t *testing.T) {
 	}{
 		{denied, nil, false, "refuses clients from other addresses than its own: grant its account Describe on the cluster"},
 		{silent, nil, false, "refuses clients from other addresses than its own: see the brokers' logs"},
-		{denied, new(false), true, "new ACLs for hosts do not hold: grant"},
+		{denied, new(false), false, "refuses clients"},
 		{silent, new(false), true, "new ACLs for hosts do not hold: see"},
 		{unsupported, nil, true, ""},
 		{unsupported, new(true), false, "refuses clients"},
@@ -169,6 +169,52 @@ func TestOneErrorAmongDenialsAdmitsNobody(t *testing.T) {
 					t.Fatalf("read %d has failed: the ACLs count as known (%v)", failingRead, err)
 				}
 				time.Sleep(minACLPause / 2) // fake time
+			}
+		})
+	}
+}
+
+func TestACLsBecomeUnknown(t *testing.T) {
+	type fault func(*broker)
+	var (
+		denied  fault = func(b *broker) { b.acls = showing(kerr.ClusterAuthorizationFailed.Code) }
+		silent  fault = func(b *broker) { b.acls = func() kmsg.Response { return nil } }
+		noLogin fault = func(b *broker) { b.password = "other" }
+		down    fault = func(b *broker) { b.down = true }
+	)
+	for name, c := range map[string]struct {
+		acl       string
+		fault     fault
+		lasts     time.Duration
+		isUnknown bool
+	}{
+		"a tool replaces the account's ACLs": {plainGrant, denied, 8 * time.Second, false},
+		"lost right":                         {plainGrant, denied, 20 * time.Second, true},
+		"lost right, with hosts":             {hostDenial, denied, 20 * time.Second, true},
+		"lost login":                         {plainGrant, noLogin, time.Hour, false},
+		"new password, with hosts":           {hostDenial, noLogin, 4 * time.Minute, false},
+		"lost login, with hosts":             {hostDenial, noLogin, 8 * time.Minute, true},
+		"no answer":                          {plainGrant, silent, time.Hour, false},
+		"no answer, with hosts":              {hostDenial, silent, 8 * time.Minute, true},
+		"stopped broker":                     {hostDenial, down, time.Hour, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBroker()
+			repair := func() { b.password, b.acls, b.down = "mine", showing(0, c.acl), false }
+			repair()
+			up := b.open(t, Options{WatchHostACLs: true, Account: withPassword("mine")})
+			for range 2 { // an earlier fault must not shorten the time
+				time.Sleep(5*time.Minute + time.Second) // fake time
+				if set, err := up.HostACLs(t.Context()); err != nil || set.WhyUnknown() != nil {
+					t.Fatalf("%s: the ACLs are unknown without a fault (%v)", name, err)
+				}
+				b.with(func() { c.fault(b) })
+				b.hangUp()
+				time.Sleep(c.lasts) // fake time
+				if set, _ := up.HostACLs(t.Context()); (set.WhyUnknown() != nil) != c.isUnknown {
+					t.Errorf("%s: unknown because of %v", name, set.WhyUnknown())
+				}
+				b.with(repair)
 			}
 		})
 	}
