@@ -269,6 +269,7 @@ func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements in
 		c.withdraw(k)
 		return err
 	}
+	c.filterResponse(k)
 	c.in.Discard(n)
 	c.noteNextRequest()
 	c.handled(k)

@@ -207,7 +207,11 @@ func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	// Use a random correlation id, which the client cannot guess. kcoord checks the client's rights with these requests. If the
 	// client could send a request with the same id, kcoord could take the response to that request for the result of the check.
 	h := wire.Header{ClientID: []byte(o.clientID), CorrelationID: rand.Int32()}
-	return c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
+	resp, err := c.broker.Exchange(&h).Ask(req, func(int) error { return nil })
+	if offsets, ok := resp.(*kmsg.ListOffsetsResponse); ok && err == nil {
+		c.hostLimits.FilterProbe(offsets)
+	}
+	return resp, err
 }
 
 func (c *conn) awaitForwarded() error {

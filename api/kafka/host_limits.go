@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -22,11 +23,15 @@ import (
 type hostLimits struct {
 	*hostacl.Limits // nil for most clients
 
-	of              *hostacl.Set // the ACLs from which Limits was derived
-	hasShareSession bool         // the client has opened a share session while these limits applied
+	of               *hostacl.Set // the ACLs from which Limits was derived
+	hasShareSession  bool         // the client has opened a share session while these limits applied
+	hasCutAssignment bool         // kcoord has removed a topic from an assignment, which the coordinator does not send again by itself
+	topology         hostacl.Topology
 }
 
 var errOldSession = fmt.Errorf("%w, so it must open a new fetch session, whose topics kcoord can check", hostacl.ErrRefused)
+
+var errCutAssignment = fmt.Errorf("%w, and the ACLs have changed, so it must ask for its assignment again", hostacl.ErrRefused)
 
 // checkHost returns an error if an ACL that names a host forbids the request. n is the size of the request in bytes. a is nil if
 // the API is unknown. If any ACL has changed, checkHost also drops the connection's cached rights.
@@ -40,6 +45,9 @@ func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
 	}
 	if set != c.hostLimits.of {
+		if c.hostLimits.hasCutAssignment {
+			return errCutAssignment
+		}
 		limits, err := c.limitsIn(set)
 		if err != nil {
 			return err
@@ -110,22 +118,60 @@ func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 	if err := c.hostLimits.checkSession(req, body); err != nil {
 		return err
 	}
-	return c.hostLimits.Check(req, c.topicNames)
+	if err := c.hostLimits.Check(req, c.topicNames); err != nil {
+		return err
+	}
+	if beat, ok := req.(*kmsg.StreamsGroupHeartbeatRequest); ok {
+		return c.hostLimits.CheckCreation(c.AskBroker(), beat, &c.hostLimits.topology)
+	}
+	return nil
 }
 
-var errHiddenTopic = fmt.Errorf("%w, and the broker does not name a topic whose id the request has", hostacl.ErrRefused)
+// filterResponse removes the names that are hidden at the client's address from the response to the running handler's request. It
+// closes the connection if that fails.
+func (c *conn) filterResponse(k *slot) {
+	if !c.hostLimits.Filters(k.API.Key) {
+		return
+	}
+	resp := c.AwaitResponse()
+	if resp == nil {
+		return
+	}
+	var err error
+	if relayed, ok := resp.(*encodedResponse); ok {
+		resp = relayed.Response
+		resp.SetVersion(k.Version)
+		err = wire.DecodeResponse(resp, relayed.bytes)
+	}
+	if err == nil {
+		assigned := assignedTopics(resp)
+		k.resp, err = resp, c.hostLimits.Filter(resp, c.topicNames)
+		c.hostLimits.hasCutAssignment = c.hostLimits.hasCutAssignment || assignedTopics(resp) < assigned
+	}
+	if err != nil {
+		c.close(cmp.Or(c.endError(), err))
+	}
+}
 
-// topicNames returns the names of the topics with these ids. It skips an id only if the broker does not know it.
-func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
-	req, pending := &kmsg.MetadataRequest{Version: 12}, map[[16]byte]bool{}
+// assignedTopics returns the number of topics that a response assigns to a member of a consumer group.
+func assignedTopics(resp kmsg.Response) int {
+	if r, ok := resp.(*kmsg.ConsumerGroupHeartbeatResponse); ok && r.Assignment != nil {
+		return len(r.Assignment.Topics)
+	}
+	return 0
+}
+
+// topicNames is a hostacl.TopicNames.
+func (c *conn) topicNames(ids [][16]byte) (map[[16]byte]string, error) {
+	req, names := &kmsg.MetadataRequest{Version: 12}, map[[16]byte]string{}
 	for _, id := range ids {
 		if t := c.srv.o.Upstream.Topics().AskedID(id); t != nil { // a topic id never gets another name, so old metadata is good enough
-			names = append(names, t.Name)
-		} else if !pending[id] {
-			pending[id], req.Topics = true, append(req.Topics, kmsg.MetadataRequestTopic{TopicID: id})
+			names[id] = t.Name
+		} else if _, isPending := names[id]; !isPending {
+			names[id], req.Topics = "", append(req.Topics, kmsg.MetadataRequestTopic{TopicID: id})
 		}
 	}
-	if len(pending) == 0 {
+	if req.Topics == nil {
 		return names, nil
 	}
 	answer, err := c.AskBroker().Ask(req) // the client may see topics that kcoord's account does not
@@ -134,14 +180,10 @@ func (c *conn) topicNames(ids [][16]byte) (names []string, _ error) {
 	}
 	for _, t := range answer.(*kmsg.MetadataResponse).Topics {
 		if t.Topic != nil && *t.Topic != "" {
-			names = append(names, *t.Topic)
-		} else if t.ErrorCode != kerr.UnknownTopicID.Code {
-			continue
+			names[t.TopicID] = *t.Topic
+		} else if t.ErrorCode == kerr.UnknownTopicID.Code {
+			delete(names, t.TopicID)
 		}
-		delete(pending, t.TopicID)
-	}
-	if len(pending) > 0 {
-		return nil, errHiddenTopic
 	}
 	return names, nil
 }

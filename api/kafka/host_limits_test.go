@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster/clustertest"
 )
 
@@ -96,6 +98,7 @@ func (s *hostServer) answer(req kmsg.Request, isClient bool) kmsg.Response {
 			fake.Topics["private"] = clustertest.Topic{ID: [16]byte{3}, Partitions: 1}
 		}
 		resp := fake.Metadata(req)
+		resp.AuthorizedOperations = 1 << kmsg.ACLOperationDescribe
 		for i, t := range resp.Topics {
 			if t.TopicID == [16]byte{4} { // nobody sees this one
 				resp.Topics[i].ErrorCode = kerr.TopicAuthorizationFailed.Code
@@ -152,6 +155,9 @@ func TestDeniedHostGetsNothing(t *testing.T) {
 		names := accesstest.Names{Groups: []string{"g"}, Txns: []string{"x"}, Topics: []accesstest.Topic{{Name: "secret", ID: [16]byte{2}}}}
 		for _, req := range append(names.Requests(), consumerFetch("secret", 2, -1), &kmsg.DescribeACLsRequest{}, &kmsg.AllocateProducerIDsRequest{}) {
 			a := s.srv.table[kmsg.Key(req.Key())]
+			if a.Key == kmsg.ListGroups || a.Key == kmsg.ListTransactions { // see TestListsLeaveOutHiddenNames
+				continue
+			}
 			for v := a.Min; v <= a.Max; v++ {
 				c := s.clientAt(deniedHost)
 				if a.Key != kmsg.FindCoordinator {
@@ -340,5 +346,69 @@ func TestReplicationOutlastsUnknownACLs(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
+	}
+}
+
+func TestListsLeaveOutHiddenNames(t *testing.T) {
+	s := &hostServer{
+		acls:    []string{"deny User:* 10.0.0.7 all group a", "deny User:* 10.0.0.7 all transactionalid a", "deny User:* 10.0.0.7 describe cluster kafka-cluster"},
+		options: onlyLists,
+	}
+	s.run(t, func(t *testing.T, s *hostServer) {
+		for host, want := range map[string]int{deniedHost: 1, otherHost: 2} {
+			c := s.clientAt(host)
+			if got := do[*kmsg.ListGroupsResponse](c, 5, &kmsg.ListGroupsRequest{}).Groups; len(got) != want || got[want-1].Group != "b" {
+				t.Errorf("%s sees %+v", host, got)
+			}
+			if got := do[*kmsg.ListTransactionsResponse](c, 0, &kmsg.ListTransactionsRequest{}).TransactionStates; len(got) != want || got[want-1].TransactionalID != "b" {
+				t.Errorf("%s sees %+v", host, got)
+			}
+		}
+	})
+}
+
+// TestHiddenTopicLeavesTheAssignment has a coordinator that assigns a hidden topic, as a broker does that resolves an expression.
+func TestHiddenTopicLeavesTheAssignment(t *testing.T) {
+	assigning := newRecordingCoordinator(func(group.Request) (group.Response, error, bool) {
+		topics := []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{{TopicID: [16]byte{1}}, {TopicID: [16]byte{2}}, {TopicID: [16]byte{4}}}
+		return &group.ConsumerReply{Assignment: &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: topics}}, nil, true
+	})
+	s := &hostServer{acls: []string{"deny User:alice 10.0.0.7 all topic secret"}, options: func(o *Options) { o.Node = testNode{assigning, noTransactions{}} }}
+	s.run(t, func(t *testing.T, s *hostServer) {
+		c, beat := s.clientAt(deniedHost), &kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", MemberEpoch: 1}
+		if got := do[*kmsg.ConsumerGroupHeartbeatResponse](c, 1, beat).Assignment; got == nil || len(got.Topics) != 1 || got.Topics[0].TopicID != [16]byte{1} {
+			t.Errorf("assigned %+v", got)
+		}
+		s.change(func() { s.acls = nil })
+		c.send(1, beat)
+		c.closed() // the member then sends a full heartbeat, and gets its whole assignment
+	})
+}
+
+// TestFollowerHidesTopicsOfTheLeader has a leader that knows nothing about the ACLs for hosts.
+func TestFollowerHidesTopicsOfTheLeader(t *testing.T) {
+	leader, q := newLeadingServer(t), &splitQuorum{}
+	open := leader.topic("a-open")
+	leader.topic("a-secret")
+	q.role.Store(&Role{})
+	f := &hostServer{acls: []string{"deny User:alice 10.0.0.7 all topic a-secret"}}
+	up := upstream.Open(upstream.Options{WatchHostACLs: true, Dial: func(context.Context) (net.Conn, error) { return f.dial(false), nil }})
+	t.Cleanup(up.Close)
+	<-up.Ready()
+	f.testServer = newTestServer(t, replyOK, q.follows, func(o *Options) { o.Upstream = up })
+	q.followServer(t, leader)
+
+	m := joinConsumer(f.clientAt(deniedHost), "own", "a-.*")
+	m.beatUntil("assigned", func() bool { return len(m.assigned) > 0 })
+	if len(m.assigned) != 1 || m.assigned[open] != 2 {
+		t.Errorf("assigned %v", m.assigned)
+	}
+	joinConsumer(f.clientAt(otherHost), "other", "a-secret")
+	var got []string
+	for _, g := range do[*kmsg.ConsumerGroupDescribeResponse](m.client, 1, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"own", "other"}}).Groups {
+		got = append(got, fmt.Sprint(g.Group, " ", g.ErrorCode, " ", len(g.Members)))
+	}
+	if want := []string{"own 0 1", "other 29 0"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

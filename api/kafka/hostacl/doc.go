@@ -13,8 +13,9 @@
 // While the ACLs are unknown, kcoord admits only the clients at its own address, those that may read the ACLs themselves, and
 // brokers.
 //
-// Requests that list all names are an exception. The broker filters such a list for kcoord's address. So kcoord refuses the
-// request only if that address may see more names than the client's.
+// A response can name resources that its request does not. The node that the client is connected to removes the hidden ones, so it
+// does not matter whether a shard, the broker or the quorum's leader has answered. kcoord does not filter the lists of all
+// partitions and of delegation tokens. It refuses these requests if its own address may see more than the client's.
 //
 // Some requests need a right either on the cluster or on a topic. With allow.everyone.if.no.acl.found=true, a resource without
 // ACLs gives that right. kcoord finds out about the setting by testing a right on such a resource.

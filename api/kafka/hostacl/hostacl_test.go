@@ -130,6 +130,11 @@ func TestUnknownPrincipalGetsTheLimitsOfAll(t *testing.T) {
 	}
 }
 
+// byFirstByte is a TopicNames for topics whose name is the first byte of their id.
+func byFirstByte(ids [][16]byte) (map[[16]byte]string, error) {
+	return map[[16]byte]string{ids[0]: string(ids[0][:1])}, nil
+}
+
 func TestCheck(t *testing.T) {
 	all := []string{"allow User:bob * all topic *", "allow User:bob * all group *", "allow User:bob * all transactionalid *"}
 	deny := func(right string) []string { return append([]string{"deny User:bob 10.0.0.7 " + right}, all...) }
@@ -168,14 +173,14 @@ func TestCheck(t *testing.T) {
 		"creation by cluster":                       {[]string{"allow User:bob 10.0.1.1 create cluster kafka-cluster"}, createA, true},
 		"producer id by topic":                      {deny("all cluster kafka-cluster"), &kmsg.InitProducerIDRequest{}, false},
 		"producer id without topic":                 {deny("write topic *"), &kmsg.InitProducerIDRequest{}, true},
-		"offsets of all topics":                     {deny("all topic a"), offsetsOfG(nil), true},
+		"offsets of all topics":                     {deny("all topic a"), offsetsOfG(nil), false},
 		"offsets of another topic":                  {deny("all topic a"), offsetsOfG([]kmsg.OffsetFetchRequestGroupTopic{{Topic: "b"}}), false},
 		"offsets of the only group":                 {[]string{"allow User:bob 10.0.1.1 read group *", "allow User:bob * read group g"}, offsetsOfG(nil), false},
-		"list with a denied group":                  {deny("describe group g"), &kmsg.ListGroupsRequest{}, true},
-		"list that the broker cuts":                 {[]string{"allow User:bob 192.0.2.1 read group g"}, &kmsg.ListGroupsRequest{}, false},
+		"list with a denied topic":                  {deny("describe topic a"), &kmsg.DescribeTopicPartitionsRequest{}, true},
+		"list that the broker cuts":                 {[]string{"allow User:bob 192.0.2.1 read topic a"}, &kmsg.DescribeTopicPartitionsRequest{}, false},
 		"API of brokers":                            {deny("all cluster kafka-cluster"), &kmsg.ReadShareGroupStateRequest{}, true},
 	} {
-		err := limitsOf(t, setOf(c.acls...), "User:bob", here, ordinary).Check(c.req, func(ids [][16]byte) ([]string, error) { return []string{string(ids[0][:1])}, nil })
+		err := limitsOf(t, setOf(c.acls...), "User:bob", here, ordinary).Check(c.req, byFirstByte)
 		if errors.Is(err, ErrRefused) != c.isRefused {
 			t.Errorf("%s: %v", name, err)
 		}

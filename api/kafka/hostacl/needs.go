@@ -1,8 +1,6 @@
 package hostacl
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -10,7 +8,7 @@ import (
 type need struct {
 	right
 	orOnCluster kmsg.ACLOperation // an operation on the cluster that suffices in place of the right; 0 if there is none
-	isOnAll     bool              // the response can have resources that the request does not name
+	isOnAll     bool              // the response can have resources that the request does not name, and Filter cannot remove them
 }
 
 func on(resource kmsg.ACLResourceType, op kmsg.ACLOperation) need {
@@ -29,7 +27,11 @@ func (n need) or(op kmsg.ACLOperation) need {
 // asBroker is the right that is required for APIs without an entry in needs. Only brokers use those APIs.
 var asBroker = []need{on(cluster, clusterAction)}
 
-// needs has the rights that Kafka checks for each API. needsOf adds those that depend on the request.
+// creation is the right to create a topic.
+var creation = on(topic, create).or(create)
+
+// needs has the rights that Kafka checks for each API. needsOf adds those that depend on the request, and the table shown has
+// those that decide what a response contains.
 var needs = map[kmsg.Key][]need{
 	// These need no right.
 	kmsg.ApiVersions: nil, kmsg.SASLHandshake: nil, kmsg.SASLAuthenticate: nil, kmsg.DescribeCluster: nil,
@@ -38,7 +40,7 @@ var needs = map[kmsg.Key][]need{
 	// The handlers of FindCoordinator and Metadata check the ACLs themselves, and answer with Kafka's errors. Metadata still has
 	// needs here, for the request versions that its handler cannot decode.
 	kmsg.FindCoordinator: nil,
-	kmsg.Metadata:        {on(topic, describe), on(topic, create).or(create)},
+	kmsg.Metadata:        {on(topic, describe), creation},
 
 	kmsg.Produce:                 {on(topic, write), on(txn, write)},
 	kmsg.Fetch:                   {on(topic, read).or(clusterAction)},
@@ -46,7 +48,7 @@ var needs = map[kmsg.Key][]need{
 	kmsg.OffsetForLeaderEpoch:    {on(topic, describe).or(clusterAction)},
 	kmsg.DescribeProducers:       {on(topic, read)},
 	kmsg.DescribeTopicPartitions: {on(topic, describe)},
-	kmsg.CreateTopics:            {on(topic, create).or(create)},
+	kmsg.CreateTopics:            {creation},
 	kmsg.CreatePartitions:        {on(topic, alter)},
 	kmsg.DeleteTopics:            {on(topic, remove).or(remove), on(topic, describe).or(remove)},
 	kmsg.DeleteRecords:           {on(topic, remove)},
@@ -64,15 +66,15 @@ var needs = map[kmsg.Key][]need{
 	kmsg.OffsetFetch:            {on(group, describe), on(topic, describe)},
 	kmsg.OffsetDelete:           {on(group, remove), on(topic, read)},
 	kmsg.DescribeGroups:         {on(group, describe)},
-	kmsg.ConsumerGroupDescribe:  {on(group, describe), onAll(topic, describe)},
+	kmsg.ConsumerGroupDescribe:  {on(group, describe)},
 	kmsg.DeleteGroups:           {on(group, remove)},
-	kmsg.ListGroups:             {onAll(group, describe).or(describe)},
+	kmsg.ListGroups:             nil,
 
 	kmsg.StreamsGroupHeartbeat:                 {on(group, read), on(topic, describe)},
 	kmsg.StreamsGroupTopologyDescriptionUpdate: {on(group, read)},
-	kmsg.StreamsGroupDescribe:                  {on(group, describe), onAll(topic, describe)},
+	kmsg.StreamsGroupDescribe:                  {on(group, describe)},
 	kmsg.ShareGroupHeartbeat:                   {on(group, read), on(topic, describe)},
-	kmsg.ShareGroupDescribe:                    {on(group, describe), onAll(topic, describe)},
+	kmsg.ShareGroupDescribe:                    {on(group, describe)},
 	kmsg.ShareFetch:                            {on(group, read), on(topic, read)},
 	kmsg.ShareAcknowledge:                      {on(group, read), on(topic, read)},
 	kmsg.DescribeShareGroupOffsets:             {on(group, describe), on(topic, describe)},
@@ -84,8 +86,8 @@ var needs = map[kmsg.Key][]need{
 	kmsg.AddOffsetsToTxn:      {on(txn, write), on(group, read)},
 	kmsg.TxnOffsetCommit:      {on(txn, write), on(group, read), on(topic, read)},
 	kmsg.EndTxn:               {on(txn, write)},
-	kmsg.DescribeTransactions: {on(txn, describe), onAll(topic, describe)},
-	kmsg.ListTransactions:     {onAll(txn, describe)},
+	kmsg.DescribeTransactions: {on(txn, describe)},
+	kmsg.ListTransactions:     nil,
 	kmsg.WriteTxnMarkers:      {on(cluster, clusterAction).or(alter)},
 
 	kmsg.CreateDelegationToken:   {on(user, createTokens)},
@@ -136,13 +138,10 @@ func (l *Limits) needsOf(req kmsg.Request) []need {
 		if r.TransactionalID == nil && !l.allowsSome(right{topic, write}) {
 			return []need{on(cluster, idempotentWrite), onAll(topic, write).or(idempotentWrite)}
 		}
-	case *kmsg.StreamsGroupHeartbeatRequest:
-		if r.Topology != nil { // the broker creates the topology's internal topics with the client's rights
-			return append(slices.Clip(all), on(topic, create).or(create))
+	case *kmsg.DescribeTopicPartitionsRequest:
+		if len(r.Topics) == 0 { // the response's cursor can name any topic
+			return []need{onAll(topic, describe)}
 		}
-	}
-	if selectsTopics(req) {
-		return append(slices.Clip(all), onAll(topic, describe))
 	}
 	return all
 }
@@ -153,19 +152,4 @@ func IsFromReplica(r *kmsg.FetchRequest) bool {
 		return r.ReplicaState.ID >= 0
 	}
 	return r.ReplicaID >= 0
-}
-
-// selectsTopics reports whether a request asks for all topics, or for those that match a regular expression.
-func selectsTopics(req kmsg.Request) bool {
-	switch r := req.(type) {
-	case *kmsg.DescribeTopicPartitionsRequest:
-		return len(r.Topics) == 0
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return r.SubscribedTopicRegex != nil && *r.SubscribedTopicRegex != ""
-	case *kmsg.OffsetFetchRequest:
-		return r.Version < 8 && r.Topics == nil || slices.ContainsFunc(r.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil })
-	case *kmsg.DescribeShareGroupOffsetsRequest:
-		return slices.ContainsFunc(r.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) bool { return g.Topics == nil })
-	}
-	return false
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,6 +15,12 @@ import (
 
 // ErrRefused means that Kafka would refuse a request if it came from the client's own address. Errors wrap it.
 var ErrRefused = errors.New("the client lacks a right at its address")
+
+var errUnnamedTopic = fmt.Errorf("%w, and the broker does not name a topic whose id the request has", ErrRefused)
+
+// TopicNames returns the names of topics by their ids. It omits the topics that do not exist. A name is empty if the broker hides
+// it from the client.
+type TopicNames func(ids [][16]byte) (map[[16]byte]string, error)
 
 func refusal(key kmsg.Key, cause *ACL) error {
 	if cause == nil {
@@ -25,7 +32,11 @@ func refusal(key kmsg.Key, cause *ACL) error {
 // CheckAPI returns an error unless the client has an API's rights on all resources. Use it in place of Check for a request that
 // kcoord does not decode.
 func (l *Limits) CheckAPI(key kmsg.Key) error {
-	return refusal(key, l.concerns(needsOfAPI(key)))
+	all := slices.Concat(needsOfAPI(key), shown[key])
+	if key == kmsg.StreamsGroupHeartbeat {
+		all = append(all, creation)
+	}
+	return refusal(key, l.concerns(all))
 }
 
 // concerns returns an ACL that names a host and can withhold one of the needed rights from the client. If it returns nil, there
@@ -39,9 +50,9 @@ func (l *Limits) concerns(all []need) (cause *ACL) {
 	return cause
 }
 
-// Check returns an error if the ACLs that name a host do not allow a request. The function topicNames converts the request's
-// topic ids to names, and omits the topics that do not exist.
-func (l *Limits) Check(req kmsg.Request, topicNames func(ids [][16]byte) ([]string, error)) error {
+// Check returns an error if the ACLs that name a host do not allow a request. The caller must also use
+// CheckCreation and Filter.
+func (l *Limits) Check(req kmsg.Request, topicNames TopicNames) error {
 	key, all := kmsg.Key(req.Key()), l.needsOf(req)
 	if l.concerns(all) == nil {
 		return nil
@@ -52,7 +63,12 @@ func (l *Limits) Check(req kmsg.Request, topicNames func(ids [][16]byte) ([]stri
 		if err != nil {
 			return err
 		}
-		found.add(topic, names...)
+		for _, name := range names {
+			if name == "" {
+				return errUnnamedTopic
+			}
+			found.add(topic, name)
+		}
 	}
 	for _, n := range all {
 		if n.isOnAll {
@@ -68,11 +84,6 @@ func (l *Limits) Check(req kmsg.Request, topicNames func(ids [][16]byte) ([]stri
 		}
 	}
 	return nil
-}
-
-// DeniesCreation reports whether the client may not create a topic.
-func (l *Limits) DeniesCreation(name string) bool {
-	return l.onName(on(topic, create).or(create), name) != nil
 }
 
 // resources has the resources that a request names.
