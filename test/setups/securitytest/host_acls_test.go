@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,15 +48,21 @@ func (i identity) connectFrom(t *testing.T, host string, at addresses) *rawclien
 func (k *cluster) addACLs(t *testing.T, lines ...string) {
 	t.Helper()
 	c := withPlain.as("admin").connect(t, k.at)
+	req := &kmsg.CreateACLsRequest{Version: 1}
 	for _, r := range accesstest.ACLs(lines...) {
 		a := r.ACLs[0]
-		exchange(t, c, &kmsg.CreateACLsRequest{Version: 1, Creations: []kmsg.CreateACLsRequestCreation{{
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
 			ResourceType: r.ResourceType, ResourceName: r.ResourceName, ResourcePatternType: r.ResourcePatternType,
 			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
-		}}})
+		})
+	}
+	for _, result := range exchange(t, c, req).(*kmsg.CreateACLsResponse).Results {
+		rig.Check(t, kerr.ErrorForCode(result.ErrorCode))
+	}
+	for _, a := range req.Creations {
 		rig.Await(t, "the new ACL", func() bool {
 			return len(exchange(t, c, &kmsg.DescribeACLsRequest{
-				Version: 1, ResourceType: r.ResourceType, ResourceName: &r.ResourceName, ResourcePatternType: r.ResourcePatternType,
+				Version: 1, ResourceType: a.ResourceType, ResourceName: &a.ResourceName, ResourcePatternType: a.ResourcePatternType,
 				Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
 			}).(*kmsg.DescribeACLsResponse).Resources) > 0
 		})
