@@ -56,7 +56,7 @@ func securityKeys() []Key {
 			"Whether kcoord asks the broker for a client's rights before it answers. `auto` is `true` if a listener or an upstream uses TLS or SASL. "+
 				"Otherwise it is `true` until the brokers say that they have no authorizer. For `dev`, `auto` is `false`.", "auto", "true", "false"),
 		duration("authorization.cache.allow.ms", 30_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.AllowFor },
-			"How long a connection remembers that it has a right. A revoked right works for this long."),
+			"How long a connection remembers that it has a right. It forgets the right earlier if an ACL changes."),
 		duration("authorization.cache.deny.ms", 1_000, 0, maxInt32, func(c *Config) *time.Duration { return &c.DenyFor },
 			"How long a connection remembers that it lacks a right."),
 		duration("authentication.timeout.ms", 10_000, 1, maxInt32, func(c *Config) *time.Duration { return &c.AuthenticationTimeout },
