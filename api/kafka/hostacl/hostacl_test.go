@@ -146,6 +146,9 @@ func TestCheck(t *testing.T) {
 	}
 	createA := &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "a"}}}
 	deleteA := &kmsg.DeleteTopicsRequest{TopicNames: []string{"a"}}
+	tokenOf := func(owner string) kmsg.Request {
+		return &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: &owner}
+	}
 	offsetsOfG := func(topics []kmsg.OffsetFetchRequestGroupTopic) kmsg.Request {
 		return &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "g", Topics: topics}}}
 	}
@@ -157,6 +160,10 @@ func TestCheck(t *testing.T) {
 		"deletion by the cluster's right elsewhere": {[]string{"allow User:bob 10.0.1.1 all cluster kafka-cluster"}, deleteA, true},
 		"deletion by the cluster's right here":      {append(deny("all topic a"), "allow User:bob * delete cluster kafka-cluster"), deleteA, false},
 		"deletion by the topic's right":             {append(all, "allow User:bob 10.0.1.1 all cluster kafka-cluster"), deleteA, false},
+		"deletion of a hidden name":                 {deny("describe topic a"), deleteA, true},
+		"deletion of a hidden id":                   {deny("describe topic a"), &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: [16]byte{'a'}}}}, false},
+		"token for another user":                    {deny("createtokens user *"), tokenOf("eve"), true},
+		"own token":                                 {deny("createtokens user *"), tokenOf("bob"), false},
 		"denied topic":                              {deny("read topic a"), fetch(12, -1, kmsg.FetchRequestTopic{Topic: "a"}), true},
 		"other topic":                               {deny("read topic a"), fetch(12, -1, kmsg.FetchRequestTopic{Topic: "b"}), false},
 		"id of the denied topic":                    {deny("read topic a"), fetch(13, -1, kmsg.FetchRequestTopic{TopicID: [16]byte{'a'}}), true},

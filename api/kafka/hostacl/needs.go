@@ -1,6 +1,8 @@
 package hostacl
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -138,6 +140,14 @@ func (l *Limits) needsOf(req kmsg.Request) []need {
 		if r.TransactionalID == nil && !l.allowsSome(right{topic, write}) {
 			return []need{on(cluster, idempotentWrite), onAll(topic, write).or(idempotentWrite)}
 		}
+	case *kmsg.DeleteTopicsRequest:
+		if len(r.TopicNames) == 0 && !slices.ContainsFunc(r.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool { return t.Topic != nil }) {
+			return []need{on(topic, remove).or(remove)} // only a name needs DESCRIBE
+		}
+	case *kmsg.CreateDelegationTokenRequest:
+		if !l.isUnnamed && ownerOf(r) == l.principals[0] {
+			return nil
+		}
 	case *kmsg.DescribeTopicPartitionsRequest:
 		if len(r.Topics) == 0 { // the response's cursor can name any topic
 			return []need{onAll(topic, describe)}
@@ -152,4 +162,12 @@ func IsFromReplica(r *kmsg.FetchRequest) bool {
 		return r.ReplicaState.ID >= 0
 	}
 	return r.ReplicaID >= 0
+}
+
+// ownerOf returns the principal that a request names as the owner of the new token, or "".
+func ownerOf(r *kmsg.CreateDelegationTokenRequest) string {
+	if r.OwnerPrincipalType == nil || r.OwnerPrincipalName == nil {
+		return ""
+	}
+	return *r.OwnerPrincipalType + ":" + *r.OwnerPrincipalName
 }

@@ -111,8 +111,8 @@ func namesIn(req kmsg.Request) *resources {
 			return found
 		}
 	case *kmsg.CreateDelegationTokenRequest:
-		if r.OwnerPrincipalType != nil && r.OwnerPrincipalName != nil {
-			found.add(user, *r.OwnerPrincipalType+":"+*r.OwnerPrincipalName)
+		if owner := ownerOf(r); owner != "" {
+			found.add(user, owner)
 		}
 	}
 	found.add(cluster, access.Cluster)
