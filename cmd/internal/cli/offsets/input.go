@@ -39,6 +39,7 @@ const (
 	// everything outside the changes. A YAML list in brackets cannot be cut into chunks, so it must fit as a whole.
 	maxTreeBytes, maxTreeEntries = 16 << 20, 500_000
 	maxJSONValueBytes            = 1 << 20
+	maxQueuedBytes               = 128 << 20 // see chunkQueue
 )
 
 // readText passes the text of a file to the function parse. The path "-" means stdin. If parse fails, readText prefixes its error

@@ -1,10 +1,14 @@
 package offsets
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
 func TestLimitsOfPlans(t *testing.T) {
@@ -17,6 +21,7 @@ func TestLimitsOfPlans(t *testing.T) {
 		{strings.Repeat(strings.Repeat("#", 1<<20)+"\n", 16), "limit of 16 MiB"},
 		{`{"group":"` + strings.Repeat("a", 4<<20), "limit of 1 MiB"},
 		{`{"group":[` + strings.Repeat("[],", 500_001), "limit of 500000 entries"},
+		{`{"group":[` + strings.Repeat(`"`+strings.Repeat("a", 1<<19)+`",`, 34), "16 MiB"},
 	} {
 		if _, err := parsePlan(strings.NewReader(tc[0])); !strings.Contains(fmt.Sprint(err), tc[1]) {
 			t.Errorf("%.40q: the error is %v, not %s", tc[0], err, tc[1])
@@ -68,5 +73,32 @@ func TestEndlessFiles(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), tc[2]) {
 			t.Errorf("%.40q: the error is %v, not %s", tc[0]+tc[1], err, tc[2])
 		}
+	}
+}
+
+// Parsing two million changes in YAML takes most of a minute.
+func TestTooManyChangesAreNotParsed(t *testing.T) {
+	text := "changes:\n" + strings.Repeat("- {}\n", maxChanges+1)
+	parsed := func(*yaml.Node) error { return errors.New("a change was parsed") }
+	if _, err := newYAMLReader(bufio.NewReader(strings.NewReader(text)), parsed)(); !errors.Is(err, errTooManyChanges) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// Allocations decide how long it takes to reach the limit of changes.
+func TestJSONChangesNeedFewAllocations(t *testing.T) {
+	const count, allowed = 1000, 14
+	var b strings.Builder
+	for i := range count {
+		fmt.Fprintf(&b, `{"topic":"orders","partition":%d,"current":1000,"new":2000},`, i)
+	}
+	text := `{"group":"g","changes":[` + strings.TrimSuffix(b.String(), ",") + "]}"
+	all := testing.AllocsPerRun(1, func() {
+		if _, err := parsePlan(strings.NewReader(text)); err != nil {
+			t.Error(err)
+		}
+	})
+	if all > count*allowed {
+		t.Errorf("a change takes %.0f allocations, want at most %d", all/count, allowed)
 	}
 }

@@ -26,7 +26,7 @@ var topicID = regexp.MustCompile(`^[\w-]{22}$`)
 // parsePlan reads a plan in JSON or YAML. It interprets the text of each value itself. A YAML decoder would read 020 as 16. It
 // would also read a forgotten value as null, which tells kcoord to delete the offset.
 func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
-	in, changes := bufio.NewReaderSize(text, 64<<10), changeList{names: newSharedNames()}
+	in, changes := bufio.NewReaderSize(text, 64<<10), newChangeList()
 	read := newYAMLReader
 	if start, _ := in.Peek(in.Size()); jsonStart.Match(start) {
 		read = newJSONReader
@@ -72,27 +72,40 @@ func parsePlan(text io.Reader) (*adminpb.OffsetsPlan, error) {
 	}, "group")
 }
 
+var errTooManyChanges = textfile.Exceeded("it has more than the limit of %d changes", maxChanges)
+
 // changeList collects the changes of a plan.
 type changeList struct {
 	all   []*adminpb.OffsetChange
 	lines []int
 	names *sharedNames
+
+	fields    fields // store their values in next and partition; building them for each change would take most of the time
+	next      adminpb.OffsetChange
+	partition *int32
 }
 
-func (l *changeList) add(n *yaml.Node) error {
-	c := &adminpb.OffsetChange{}
-	var partition *int32
-	err := readFields(n, fields{
-		"topic": textField(&c.Topic), "partition": numberField(&partition), "current": numberField(&c.Current), "new": numberField(&c.New),
+func newChangeList() *changeList {
+	l := &changeList{names: newSharedNames()}
+	c := &l.next
+	l.fields = fields{
+		"topic": textField(&c.Topic), "partition": numberField(&l.partition), "current": numberField(&c.Current), "new": numberField(&c.New),
 		"leader_epoch": numberField(&c.LeaderEpoch), "metadata": textField(&c.Metadata), "note": textField(&c.Note),
 		"topic_id": optionalTextField(&c.TopicId),
-	}, "topic", "partition")
-	switch {
+	}
+	return l
+}
+
+// add keeps no reference to the node n.
+func (l *changeList) add(n *yaml.Node) error {
+	c := &l.next
+	*c = adminpb.OffsetChange{}
+	switch err := readFields(n, l.fields, "topic", "partition"); {
 	case err != nil:
 		return err
 	case len(l.all) == maxChanges:
-		return textfile.Exceeded("it has more than the limit of %d changes", maxChanges)
-	case *partition < 0 || c.GetNew() < 0:
+		return errTooManyChanges
+	case *l.partition < 0 || c.GetNew() < 0:
 		return fmt.Errorf("line %d: the partition and the new offset must not be negative", n.Line)
 	case c.TopicId != nil && !topicID.MatchString(*c.TopicId):
 		return fmt.Errorf("line %d: topic_id is %.40q: use the 22 characters that Kafka's tools show, or remove the key", n.Line, *c.TopicId)
@@ -100,8 +113,11 @@ func (l *changeList) add(n *yaml.Node) error {
 	if c.TopicId != nil {
 		*c.TopicId = l.names.share(*c.TopicId)
 	}
-	c.Topic, c.Partition = l.names.share(c.Topic), *partition
-	l.all, l.lines = append(l.all, c), append(l.lines, n.Line)
+	l.lines = append(l.lines, n.Line)
+	l.all = append(l.all, &adminpb.OffsetChange{
+		Topic: l.names.share(c.Topic), Partition: *l.partition, Current: c.Current, New: c.New,
+		LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata, Note: c.Note, TopicId: c.TopicId,
+	})
 	l.names.size += len(c.Metadata) + len(c.Note)
 	return l.names.checkSize()
 }

@@ -60,6 +60,21 @@ func TestPlansAreReadAsWritten(t *testing.T) {
 	}
 }
 
+func TestChangesInheritNothing(t *testing.T) {
+	const id = "AAAAAAAAAAAAAAAAAAAAAQ"
+	got, err := parsePlan(strings.NewReader(`{"group":"g","changes":[{"topic":"u","partition":0,"current":null},
+		{"topic":"t","partition":1,"current":2,"new":3,"leader_epoch":4,"metadata":"m","note":"n","topic_id":"` + id + `"},
+		{"topic":"t","partition":2}]}`))
+	want := &adminpb.OffsetsPlan{Group: "g", Changes: []*adminpb.OffsetChange{
+		{Topic: "u"},
+		{Topic: "t", Partition: 1, Current: proto.Int64(2), New: proto.Int64(3), LeaderEpoch: proto.Int32(4), Metadata: "m", Note: "n", TopicId: new(id)},
+		{Topic: "t", Partition: 2},
+	}}
+	if err != nil || !proto.Equal(got, want) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
 func TestPlansAreRefused(t *testing.T) {
 	inYAML := func(from, to string) string { return strings.Replace(yamlPlan, from, to, 1) }
 	inJSON := func(from, to string) string { return strings.Replace(jsonPlan, from, to, 1) }
@@ -70,6 +85,7 @@ func TestPlansAreRefused(t *testing.T) {
 		yamlPlan + yamlPlan[4:]:             "line 10: the key group appears twice",
 		jsonPlan + "]":                      "invalid character",
 		jsonPlan[:len(jsonPlan)-3]:          "unexpected EOF",
+		jsonPlan[:len(jsonPlan)-2]:          "line 3: unexpected EOF",
 		`{"a":` + strings.Repeat("[", 1000): "nested too deeply",
 		inYAML(" 020", ""):                  "line 7: new is blank",
 		inYAML("020", "null"):               `line 7: new is "null"`,

@@ -3,13 +3,14 @@ package offsets
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"regexp"
 	"slices"
 
+	"github.com/klauspost/compress/s2"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kcoord/kcoord/internal/text/textfile"
@@ -59,7 +60,9 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 	var hasKey, isOver bool
 	var dash []byte      // the indentation and dash with which each item of the list begins
 	var start, lines int // where the current chunk begins in text, and the number of lines before it
-	var blanks int       // the number of empty lines that stand in text for the changes already passed to add
+	var blanks int       // the number of empty lines that stand in text for the chunks
+	var items int
+	chunks := chunkQueue{add: add}
 	for {
 		line, err := in.ReadBytes('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -71,10 +74,17 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 			hasKey = changesKey.Match(line)
 		case dash == nil && listItem.Match(line):
 			dash, start, lines = line[:bytes.IndexByte(line, '-')+1], len(text), bytes.Count(text, []byte("\n"))
+			items++
 		case dash == nil, line[0] != ' ' && !listItem.Match(line):
 			isOver = true
-		case len(text)-start >= chunkBytes && bytes.HasPrefix(line, dash) && listItem.Match(line):
-			if err := addChunk(text[start:], lines, add); err != nil {
+		case bytes.HasPrefix(line, dash) && listItem.Match(line):
+			if items++; items > maxChanges {
+				return nil, errTooManyChanges
+			}
+			if len(text)-start < chunkBytes {
+				break
+			}
+			if err := chunks.push(text[start:], lines); err != nil {
 				return nil, err
 			}
 			breaks := bytes.Count(text[start:], []byte("\n"))
@@ -86,9 +96,45 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 			return nil, textfile.Exceeded("the YAML outside a plain list of changes is larger than the limit of %d MiB", maxTreeBytes>>20)
 		}
 		if errors.Is(err, io.EOF) {
-			return text, nil
+			return text, chunks.parseDownTo(0)
 		}
 	}
+}
+
+// chunkQueue keeps the chunks of a YAML list, compressed, until the end of the file is known. Parsing takes many times as long as
+// reading, so a plan that exceeds a limit is refused much sooner this way.
+type chunkQueue struct {
+	add    func(*yaml.Node) error
+	chunks []queuedChunk
+	size   int // the compressed bytes of all chunks
+}
+
+type queuedChunk struct {
+	compressed []byte
+	lines      int // the number of lines before the chunk in its file
+}
+
+// push queues a copy of a chunk. If the queue is full, it parses the oldest chunks.
+func (q *chunkQueue) push(chunk []byte, lines int) error {
+	compressed := bytes.Clone(s2.Encode(nil, chunk)) // Encode's result has room for the whole chunk
+	q.chunks, q.size = append(q.chunks, queuedChunk{compressed, lines}), q.size+len(compressed)
+	return q.parseDownTo(maxQueuedBytes)
+}
+
+// parseDownTo parses the oldest chunks, until the others take at most size bytes.
+func (q *chunkQueue) parseDownTo(size int) error {
+	for q.size > size {
+		oldest := q.chunks[0]
+		q.chunks, q.size = slices.Delete(q.chunks, 0, 1), q.size-len(oldest.compressed)
+		chunk, err := s2.Decode(nil, oldest.compressed)
+		if err != nil {
+			return err
+		}
+		if err := addChunk(chunk, oldest.lines, q.add); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addChunk parses some items of a YAML list, and passes each to add. The argument lines is the number of lines before the chunk
@@ -117,22 +163,28 @@ func moveDown(n *yaml.Node, lines int) {
 
 // jsonReader reads JSON as YAML nodes. The YAML parser refuses some JSON, such as escaped surrogate pairs.
 type jsonReader struct {
-	in      io.Reader
-	d       *json.Decoder
-	add     func(*yaml.Node) error
-	addErr  error
-	ahead   bytes.Buffer // the input that the decoder has read ahead of the last token that it returned
-	offset  int64        // the file position of the first byte in ahead
-	line    int
-	entries int // the nodes in the tree
+	in     io.Reader
+	d      *jsontext.Decoder
+	add    func(*yaml.Node) error
+	addErr error
+	ahead  bytes.Buffer // the input that the decoder has read ahead of the last token that it returned
+	offset int64        // the file position of the first byte in ahead
+	line   int
+	nodes  []*yaml.Node // the first used ones are in the tree; the others are left from earlier changes, and are used again
+	used   int
+	size   int // the bytes of text in the tree
 }
 
 func newJSONReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.Node, error) {
 	r := &jsonReader{in: in, add: add, line: 1}
-	r.d = json.NewDecoder(r)
-	r.d.UseNumber()
+	r.d = jsontext.NewDecoder(r, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // readFields and readText have clearer errors
 	return func() (*yaml.Node, error) {
 		n, err := r.value(0, false)
+		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+			err = syntax.Err // without the position in bytes
+		} else if limit, ok := errors.AsType[textfile.LimitError](err); ok {
+			err = limit // without the decoder's prefix
+		}
 		if err != nil && !errors.Is(err, io.EOF) && r.addErr == nil {
 			return nil, fmt.Errorf("line %d: %w", r.line, err)
 		}
@@ -153,50 +205,61 @@ func (r *jsonReader) Read(p []byte) (int, error) {
 
 // value reads a value with its contents. It returns nil at the end of an object or an array.
 func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
-	token, err := r.d.Token()
+	token, err := r.d.ReadToken()
 	r.line += bytes.Count(r.ahead.Next(int(r.d.InputOffset()-r.offset)), []byte("\n"))
 	r.offset = r.d.InputOffset()
 	switch {
-	case errors.Is(err, io.EOF) && depth > 0:
-		return nil, io.ErrUnexpectedEOF
 	case err != nil:
 		return nil, err
 	case depth > yamltext.MaxDepth:
 		return nil, yamltext.ErrTooDeep
-	case r.entries > maxTreeEntries:
-		return nil, textfile.Exceeded("the JSON outside the list of changes has more than the limit of %d entries", maxTreeEntries)
+	case r.used > maxTreeEntries, r.size > maxTreeBytes:
+		return nil, textfile.Exceeded("the JSON outside the list of changes has more than the limit of %d entries or %d MiB", maxTreeEntries, maxTreeBytes>>20)
 	}
-	n := &yaml.Node{Kind: yaml.ScalarNode, Line: r.line}
-	switch token {
-	case nil:
-		n.Tag, n.Value = "!!null", "null"
-	case json.Delim('}'), json.Delim(']'):
+	var n *yaml.Node
+	switch token.Kind() {
+	case '}', ']':
 		return nil, nil
-	case json.Delim('{'):
-		n.Kind = yaml.MappingNode
-	case json.Delim('['):
-		n.Kind = yaml.SequenceNode
+	case '{':
+		n = r.newNode(yaml.MappingNode)
+	case '[':
+		n = r.newNode(yaml.SequenceNode)
 	default:
-		n.Value = fmt.Sprint(token)
+		n = r.newNode(yaml.ScalarNode)
+		n.Value = token.String()
+		if token.Kind() == 'n' {
+			n.Tag = "!!null"
+		}
+		r.size += len(n.Value)
+		return n, nil
 	}
-	for n.Kind != yaml.ScalarNode {
-		count, entries := len(n.Content), r.entries
+	for {
+		count, used, size := len(n.Content), r.used, r.size
 		child, err := r.value(depth+1, depth == 0 && count%2 == 1 && n.Content[count-1].Value == "changes")
 		if err != nil {
 			return nil, err
 		}
 		if child == nil {
-			break
+			return n, nil
 		}
 		if !isChanges || n.Kind != yaml.SequenceNode {
 			n.Content = append(n.Content, child)
-			r.entries++
 			continue
 		}
 		if r.addErr = r.add(child); r.addErr != nil {
 			return nil, r.addErr
 		}
-		r.entries = entries // child is not added to the tree, so stop counting its nodes
+		r.used, r.size = used, size // child is not added to the tree
 	}
-	return n, nil
+}
+
+// newNode returns an empty node in the current line.
+func (r *jsonReader) newNode(kind yaml.Kind) *yaml.Node {
+	if r.used == len(r.nodes) {
+		r.nodes = append(r.nodes, new(yaml.Node))
+	}
+	n := r.nodes[r.used]
+	r.used++
+	n.Kind, n.Line, n.Tag, n.Value, n.Content = kind, r.line, "", "", n.Content[:0]
+	return n
 }
