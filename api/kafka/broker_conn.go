@@ -44,7 +44,7 @@ func (c *conn) ConnectToBroker() error {
 		c.suspectBroker()
 		return fmt.Errorf("%w: %w", proxy.ErrBroker, err)
 	}
-	b := proxy.NewBrokerConn(nc, c.port.listener.Gateway, &c.activity, c.done)
+	b := proxy.NewBrokerConn(nc, c.port.listener.Gateway, c.receiveBuffers(), &c.activity, c.done)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closeErr != nil {

@@ -7,10 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/net/recvbuf"
 )
 
 // Brokers reach each other through their sidecars, often on a listener that clients use too. A sidecar recognizes them by their
-// client ids. Any client can choose such an id, so the id alone decides only who waits: at a shutdown, and in the dialQueue.
+// client ids. Any client can choose such an id, so the id alone decides only about speed: who waits at a shutdown and in the
+// dialQueue, and whose receive buffers may grow.
 //
 // Brokers also have connections and memory of their own, so that clients cannot stop the replication. To use those, a connection
 // must have the right CLUSTER_ACTION too.
@@ -86,6 +88,15 @@ func (c *conn) reserveMemory(elements int) (release func(), err error) {
 		}
 	}
 	return m.reserve(c.Context(), elements)
+}
+
+// receiveBuffers returns the budget for this connection's socket to the broker. Brokers have their own, so that clients cannot
+// slow down the replication.
+func (c *conn) receiveBuffers() *recvbuf.Budget {
+	if c.mayBeBroker() {
+		return c.srv.brokersBuffers
+	}
+	return c.srv.buffers
 }
 
 // takeSpare admits a connection beyond the limits for clients, because it may be a broker's. If all spare places are taken, the

@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net"
 	"runtime"
 	"slices"
@@ -26,6 +28,7 @@ import (
 	"github.com/kcoord/kcoord/internal/model/features"
 	"github.com/kcoord/kcoord/internal/net/accept"
 	"github.com/kcoord/kcoord/internal/net/heldsocket"
+	"github.com/kcoord/kcoord/internal/net/recvbuf"
 	"github.com/kcoord/kcoord/internal/panics"
 	"github.com/kcoord/kcoord/internal/peer/relay"
 	"github.com/kcoord/kcoord/metadataversion"
@@ -62,6 +65,9 @@ type Options struct {
 	MaxSockets int
 	// SpareConnections is how many connections of brokers a sidecar accepts beyond the total limits for clients. Each has two sockets.
 	SpareConnections int
+	// ReceiveBufferBytes is the recvbuf.Budget of the clients' connections to brokers. At a sidecar, the connections of other
+	// brokers have a second budget of this size. 0: no limit.
+	ReceiveBufferBytes int64
 
 	Log     zerolog.Logger
 	Metrics prometheus.Registerer // nil: no metrics
@@ -88,6 +94,8 @@ type Server struct {
 	produce       *proxy.ProduceChecker
 	limits        atomic.Pointer[Limits]
 	sweeps        *time.Ticker // Limit sets its interval
+
+	buffers, brokersBuffers *recvbuf.Budget // see Options.ReceiveBufferBytes
 
 	workarounds *workarounds.Server
 	isGateway   atomic.Bool // set by Serve
@@ -139,6 +147,8 @@ func New(o Options) *Server {
 	}
 	s.workarounds = workarounds.NewServer(s.m.workedAround)
 	s.produce.Order = s.newOrderGuard()
+	bufferBytes := cmp.Or(o.ReceiveBufferBytes, math.MaxInt64)
+	s.buffers, s.brokersBuffers = recvbuf.NewBudget(bufferBytes), recvbuf.NewBudget(bufferBytes)
 	s.sockets.max = int64(o.MaxSockets)
 	s.followerWitnesses = sync.OnceValues(s.openWitnesses)
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -13,7 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/net/recvbuf"
 )
 
 // ErrBroker is wrapped by the errors of connections to brokers.
@@ -38,11 +40,12 @@ type Responses interface {
 type BrokerConn struct {
 	nc      net.Conn
 	in      wire.Reader
-	gateway *Gateway      // if nil, responses keep the brokers' own addresses
-	host    string        // the host that the client has connected to; empty until a gateway needs it
-	relayed chan struct{} // signals that a response has been relayed; buffered, because Responses.Arrived may call Relay on the goroutine that receives the signal
-	stop    chan struct{} // closed when the client's connection ends
-	stopped chan struct{} // closed when ReadResponses has returned
+	buffer  *recvbuf.Buffer // the kernel keeps the rest of a response there while the client does not read
+	gateway *Gateway        // if nil, responses keep the brokers' own addresses
+	host    string          // the host that the client has connected to; empty until a gateway needs it
+	relayed chan struct{}   // signals that a response has been relayed; buffered, because Responses.Arrived may call Relay on the goroutine that receives the signal
+	stop    chan struct{}   // closed when the client's connection ends
+	stopped chan struct{}   // closed when ReadResponses has returned
 
 	asking  atomic.Bool       // the next response is for Exchange.Ask
 	answers chan responseHead // passes that response to Exchange.Ask
@@ -52,11 +55,13 @@ type BrokerConn struct {
 }
 
 // NewBrokerConn returns a BrokerConn that uses the connection nc. It increases the counter activity with each read. The
-// caller must close the channel stop when the client's connection ends.
-func NewBrokerConn(nc net.Conn, gateway *Gateway, activity *atomic.Uint64, stop chan struct{}) *BrokerConn {
+// caller must close the channel stop when the client's connection ends. The socket's receive buffer counts against buffers
+// until Close.
+func NewBrokerConn(nc net.Conn, gateway *Gateway, buffers *recvbuf.Budget, activity *atomic.Uint64, stop chan struct{}) *BrokerConn {
 	b := &BrokerConn{nc: nc, gateway: gateway, relayed: make(chan struct{}, 1), stop: stop, stopped: make(chan struct{})}
 	b.answers = make(chan responseHead, 1)
-	b.in.Src, b.in.Activity = nc, activity
+	b.buffer = buffers.Add(upstream.SocketOf(nc))
+	b.in.Src, b.in.Activity, b.in.OnRead = nc, activity, b.buffer.NoteRead
 	return b
 }
 
@@ -139,7 +144,10 @@ func (b *BrokerConn) KeepAlive(req kmsg.Request, clientID string) {
 }
 
 // Close closes the connection.
-func (b *BrokerConn) Close() { b.nc.Close() }
+func (b *BrokerConn) Close() {
+	b.nc.Close()
+	b.buffer.Release()
+}
 
 // Wait waits until ReadResponses has returned, and releases the read buffer.
 func (b *BrokerConn) Wait() {

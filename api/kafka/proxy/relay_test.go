@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/net/recvbuf"
 )
 
 // advertised returns the address that clients get for a broker.
@@ -62,7 +63,7 @@ func relay(t *testing.T, g *Gateway, version int16, req kmsg.Request, body []byt
 	req.SetVersion(version)
 	frame := binary.BigEndian.AppendUint32(nil, uint32(len(body)+4))
 	frame = append(binary.BigEndian.AppendUint32(frame, 7), body...)
-	b := NewBrokerConn(&fakeConn{Reader: bytes.NewReader(frame)}, g, new(atomic.Uint64), nil)
+	b := NewBrokerConn(&fakeConn{Reader: bytes.NewReader(frame)}, g, recvbuf.NewBudget(0), new(atomic.Uint64), nil)
 	responses := make(arrivals)
 	go b.ReadResponses(responses)
 	defer b.Wait()

@@ -33,7 +33,7 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	secured, err := h(ctx, nc, addr)
 	if err == nil {
 		if c, ok := secured.(*ssl.Conn); ok {
-			return securedConn{c, liveness.UserOf(nc)}, nil
+			return securedConn{c, liveness.UserOf(nc), SocketOf(nc)}, nil
 		}
 		return secured, nil
 	}
@@ -47,10 +47,23 @@ func (h Handshake) run(ctx context.Context, nc net.Conn, addr string) (net.Conn,
 	return nil, &LoginError{err}
 }
 
-// securedConn is a TLS connection that still gives access to the liveness.User of its socket.
+// securedConn is a TLS connection that still gives access to its socket, and to the liveness.User of that socket.
 type securedConn struct {
 	*ssl.Conn
 	*liveness.User
+	socket *net.TCPConn
+}
+
+// SocketOf returns the socket of a connection to a broker, even below TLS. It returns nil if the connection has none.
+func SocketOf(nc net.Conn) *net.TCPConn {
+	switch nc := nc.(type) {
+	case securedConn:
+		return nc.socket
+	case interface{ Socket() *net.TCPConn }:
+		return nc.Socket()
+	}
+	socket, _ := nc.(*net.TCPConn)
+	return socket
 }
 
 // Account is the identity of kcoord's own connections. The zero value means PLAINTEXT.

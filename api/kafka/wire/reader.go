@@ -25,6 +25,7 @@ type Reader struct {
 	Src      io.Reader
 	Activity *atomic.Uint64      // counts reads, so that idle connections can be found
 	Memory   *semaphore.Weighted // limits the large buffers of all connections; nil: no limit
+	OnRead   func(bytes int)     // called after each read that has returned bytes; may be nil
 
 	in, out  shortio.Socket // for Src, and for the destination of StreamTo
 	buf      []byte
@@ -73,8 +74,15 @@ func (r *Reader) read(b []byte) (int, error) {
 	if got == 0 {
 		return 0, cmp.Or(err, io.ErrNoProgress)
 	}
-	r.Activity.Add(1)
+	r.noteRead(got)
 	return got, nil
+}
+
+func (r *Reader) noteRead(bytes int) {
+	r.Activity.Add(1)
+	if r.OnRead != nil {
+		r.OnRead(bytes)
+	}
 }
 
 // source returns the socket behind Src if Src is a plaintext connection, and otherwise Src itself.
@@ -133,7 +141,7 @@ func (r *Reader) readArrived(b []byte) (n int) {
 		n = r.in.ReadArrived(r.source(), b)
 	}
 	if n > 0 {
-		r.Activity.Add(1)
+		r.noteRead(n)
 	}
 	return n
 }

@@ -57,6 +57,7 @@ func (r *Reader) copyTo(dst io.Writer, n int) (int, error) {
 			return 0, err
 		}
 		if pipe != nil {
+			r.noteRead(pipe.Len())
 			n, err = pipe.To(to)
 			return n, writeError(err)
 		}

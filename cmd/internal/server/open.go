@@ -13,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config/quorumsetup"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/downgrades/featureguard"
+	"github.com/kcoord/kcoord/cmd/internal/server/memory"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/model/ownership"
@@ -220,6 +221,7 @@ func (s *server) newKafka() *kafka.Server {
 		OffsetsPartitions: int32(s.config.Shards), TransactionVersion: s.config.Txn.TransactionVersion, Embedded: s.isEmbedded,
 		Upstream: s.upstream, Instance: s.instance, OnlyClassicGroups: s.config.OnlyClassicGroups,
 		Limits: s.kafkaLimits(s.currentConfig()), MaxSockets: s.fileLimits.sockets, Log: s.log, Metrics: s.metrics,
+		ReceiveBufferBytes: memory.Setup().ReceiveBuffers(),
 	}
 	if s.isSidecar() {
 		o.Layout = &s.layout

@@ -16,6 +16,9 @@ type Pipe struct {
 	held              int // bytes in the pipe
 }
 
+// Len returns the number of bytes in the pipe.
+func (p *Pipe) Len() int { return p.held }
+
 // pool holds the idle pipes, and counts all open ones. It is global, because the limit of open files applies to the whole
 // process.
 var pool = struct {

@@ -76,7 +76,7 @@ var rules = []rule{
 	{of: []string{"api/kafka/internal/workarounds"}, only: []string{}, never: []string{"net/...", "os/...", "context"}, why: "workarounds only decide, and the connection acts"},
 	{of: []string{"api/kafka/wire"}, only: []string{"internal/net/bulk", "internal/codec/recordbin", "internal/net/shortio", "internal/net/splice"}, why: "the protocol's encoding knows neither connections nor the coordinator"},
 	{
-		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "api/kafka/internal/firstbatch", "coordinator/txn", "coordinator/txn/state", "storage/recordbatch", "internal/model/entity", "internal/net/heldsocket", "internal/model/ownership"},
+		of: []string{"api/kafka/proxy"}, only: []string{"api/kafka/access", "api/kafka/wire", "api/kafka/upstream", "api/kafka/internal/firstbatch", "coordinator/txn", "coordinator/txn/state", "storage/recordbatch", "internal/model/entity", "internal/net/heldsocket", "internal/net/recvbuf", "internal/model/ownership"},
 		why: "the proxy gets a reader and a writer from the client's connection, which owns the order of responses",
 	},
 	{of: []string{"api/controller"}, only: []string{"api/audit", "api/internal/exchange", "api/internal/liveness", "api/kafka/access", "api/kafka/hostacl", "api/kafka/wire", "internal/net/ssl", "internal/net/localuser", "internal/panics", "storage/quorum"}, why: "the quorum port works without a coordinator"},

@@ -51,6 +51,9 @@ func (l Limits) Idle() int64 { return l.lowest() / 4 }
 // package's default.
 func (l Limits) Bulk() int64 { return min(l.lowest()/16, bulk.MaxBytes) }
 
+// ReceiveBuffers returns the budget for the kernel's receive buffers (package recvbuf): an eighth of the lowest limit.
+func (l Limits) ReceiveBuffers() int64 { return l.lowest() / 8 }
+
 func (l Limits) lowest() int64 {
 	const unknown = 1 << 30
 	var lowest int64

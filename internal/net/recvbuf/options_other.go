@@ -1,0 +1,7 @@
+//go:build !linux
+
+package recvbuf
+
+import "net"
+
+func optionsOf(*net.TCPConn) options { return nil }
