@@ -2,9 +2,11 @@ package offsets
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -56,7 +58,7 @@ func (f *endlessFile) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// TestEndlessFiles checks that the readers stop long before the limit of the file's size if they would keep its text.
+// TestEndlessFiles checks that the limits of kept text apply long before the limit of the file's size.
 func TestEndlessFiles(t *testing.T) {
 	long := strings.Repeat("x", 30_000)
 	for _, tc := range [][3]string{
@@ -76,16 +78,42 @@ func TestEndlessFiles(t *testing.T) {
 	}
 }
 
-// Parsing two million changes in YAML takes most of a minute.
+// Parsing two million changes takes up to a minute.
 func TestTooManyChangesAreNotParsed(t *testing.T) {
-	text := "changes:\n" + strings.Repeat("- {}\n", maxChanges+1)
 	parsed := func(*yaml.Node) error { return errors.New("a change was parsed") }
-	if _, err := newYAMLReader(bufio.NewReader(strings.NewReader(text)), parsed)(); !errors.Is(err, errTooManyChanges) {
-		t.Errorf("the error is %v", err)
+	list := func(head, item string) *bufio.Reader {
+		return bufio.NewReader(strings.NewReader(head + strings.Repeat(item, maxChanges+1)))
+	}
+	if _, err := newYAMLReader(list("changes:\n", "- {}\n"), parsed)(); !errors.Is(err, errTooManyChanges) {
+		t.Errorf("YAML: the error is %v", err)
+	}
+	if _, err := newJSONReader(list(`{"changes":[`, "{},"), parsed)(); !errors.Is(err, errTooManyChanges) {
+		t.Errorf("JSON: the error is %v", err)
 	}
 }
 
-// Allocations decide how long it takes to reach the limit of changes.
+func TestFullQueueParsesItsOldestChunks(t *testing.T) {
+	const count = maxQueuedBytes/chunkBytes + 10
+	chunk, parsed := make([]byte, chunkBytes), 0
+	rand.NewChaCha8([32]byte{}).Read(chunk) // it cannot be compressed
+	q := chunkQueue{parse: func(got []byte, lines int) error {
+		if lines != parsed || !bytes.Equal(got, chunk) {
+			t.Errorf("chunk %d has other bytes, or comes in place of %d", lines, parsed)
+		}
+		parsed++
+		return nil
+	}}
+	for i := range count {
+		if err := q.push(chunk, i); err != nil || (i+1-parsed)*chunkBytes > maxQueuedBytes {
+			t.Fatalf("%d of %d chunks are parsed: %v", parsed, i+1, err)
+		}
+	}
+	if err := q.parseDownTo(0); err != nil || parsed != count {
+		t.Errorf("%d of %d chunks are parsed: %v", parsed, count, err)
+	}
+}
+
+// Allocations decide how long a large plan takes.
 func TestJSONChangesNeedFewAllocations(t *testing.T) {
 	const count, allowed = 1000, 14
 	var b strings.Builder

@@ -3,6 +3,7 @@ package offsets
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/json/jsontext"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 // pass its offset changes to a callback and drop them from the tree. Some changes are not passed on and stay in the tree, such as
 // the last chunk of a YAML list. Each reader returns a function that returns the next document, or io.EOF.
 
-// chunkBytes is how much YAML is parsed at once. Anchors work only within a chunk.
+// chunkBytes is how much of a list of changes is parsed at once. YAML's anchors work only within a chunk.
 const chunkBytes = 1 << 20
 
 var (
@@ -62,7 +63,7 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 	var start, lines int // where the current chunk begins in text, and the number of lines before it
 	var blanks int       // the number of empty lines that stand in text for the chunks
 	var items int
-	chunks := chunkQueue{add: add}
+	chunks := chunkQueue{parse: func(chunk []byte, lines int) error { return addChunk(chunk, lines, add) }}
 	for {
 		line, err := in.ReadBytes('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
@@ -101,10 +102,10 @@ func cutChanges(in *bufio.Reader, add func(*yaml.Node) error) (text []byte, _ er
 	}
 }
 
-// chunkQueue keeps the chunks of a YAML list, compressed, until the end of the file is known. Parsing takes many times as long as
+// chunkQueue keeps the chunks of a list of changes, compressed, until their end is known. Parsing takes many times as long as
 // reading, so a plan that exceeds a limit is refused much sooner this way.
 type chunkQueue struct {
-	add    func(*yaml.Node) error
+	parse  func(chunk []byte, lines int) error
 	chunks []queuedChunk
 	size   int // the compressed bytes of all chunks
 }
@@ -130,7 +131,7 @@ func (q *chunkQueue) parseDownTo(size int) error {
 		if err != nil {
 			return err
 		}
-		if err := addChunk(chunk, oldest.lines, q.add); err != nil {
+		if err := q.parse(chunk, oldest.lines); err != nil {
 			return err
 		}
 	}
@@ -176,20 +177,38 @@ type jsonReader struct {
 }
 
 func newJSONReader(in *bufio.Reader, add func(*yaml.Node) error) func() (*yaml.Node, error) {
-	r := &jsonReader{in: in, add: add, line: 1}
-	r.d = jsontext.NewDecoder(r, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // readFields and readText have clearer errors
+	r := openJSON(in, 1, add)
 	return func() (*yaml.Node, error) {
 		n, err := r.value(0, false)
-		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-			err = syntax.Err // without the position in bytes
-		} else if limit, ok := errors.AsType[textfile.LimitError](err); ok {
-			err = limit // without the decoder's prefix
-		}
-		if err != nil && !errors.Is(err, io.EOF) && r.addErr == nil {
-			return nil, fmt.Errorf("line %d: %w", r.line, err)
-		}
-		return n, err
+		return n, r.explain(err)
 	}
+}
+
+func openJSON(in io.Reader, line int, add func(*yaml.Node) error) *jsonReader {
+	r := &jsonReader{in: in, add: add, line: line}
+	r.d = jsontext.NewDecoder(r, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)) // readFields and readText have clearer errors
+	return r
+}
+
+// explain adds the line to an error of the decoder.
+func (r *jsonReader) explain(err error) error {
+	if err == nil || errors.Is(err, io.EOF) || r.addErr != nil {
+		return err
+	}
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		r.advanceTo(syntax.ByteOffset)
+		err = syntax.Err
+	} else if limit, ok := errors.AsType[textfile.LimitError](err); ok {
+		err = limit // without the decoder's prefix
+	}
+	return fmt.Errorf("line %d: %w", r.line, err)
+}
+
+// advanceTo counts the lines up to a position in the file. It returns the bytes since the previous position.
+func (r *jsonReader) advanceTo(offset int64) []byte {
+	passed := r.ahead.Next(int(max(offset-r.offset, 0)))
+	r.line, r.offset = r.line+bytes.Count(passed, []byte("\n")), r.offset+int64(len(passed))
+	return passed
 }
 
 // Read passes the input to the JSON decoder, and fails if a single value is too long. The decoder calls Read only while its next
@@ -206,8 +225,7 @@ func (r *jsonReader) Read(p []byte) (int, error) {
 // value reads a value with its contents. It returns nil at the end of an object or an array.
 func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 	token, err := r.d.ReadToken()
-	r.line += bytes.Count(r.ahead.Next(int(r.d.InputOffset()-r.offset)), []byte("\n"))
-	r.offset = r.d.InputOffset()
+	r.advanceTo(r.d.InputOffset())
 	switch {
 	case err != nil:
 		return nil, err
@@ -224,6 +242,9 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		n = r.newNode(yaml.MappingNode)
 	case '[':
 		n = r.newNode(yaml.SequenceNode)
+		if isChanges {
+			return n, r.readChanges()
+		}
 	default:
 		n = r.newNode(yaml.ScalarNode)
 		n.Value = token.String()
@@ -234,7 +255,7 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		return n, nil
 	}
 	for {
-		count, used, size := len(n.Content), r.used, r.size
+		count := len(n.Content)
 		child, err := r.value(depth+1, depth == 0 && count%2 == 1 && n.Content[count-1].Value == "changes")
 		if err != nil {
 			return nil, err
@@ -242,15 +263,65 @@ func (r *jsonReader) value(depth int, isChanges bool) (*yaml.Node, error) {
 		if child == nil {
 			return n, nil
 		}
-		if !isChanges || n.Kind != yaml.SequenceNode {
-			n.Content = append(n.Content, child)
-			continue
-		}
-		if r.addErr = r.add(child); r.addErr != nil {
-			return nil, r.addErr
-		}
-		r.used, r.size = used, size // child is not added to the tree
+		n.Content = append(n.Content, child)
 	}
+}
+
+// readChanges reads the rest of the list of changes, and passes each change to add.
+func (r *jsonReader) readChanges() error {
+	chunks := chunkQueue{parse: r.addChunk}
+	err := r.queueChanges(&chunks)
+	if r.addErr != nil || textfile.IsExceeded(err) {
+		return err
+	}
+	return cmp.Or(chunks.parseDownTo(0), err) // report a mistake in an earlier chunk first
+}
+
+// queueChanges cuts the rest of the list of changes into chunks. Each chunk is a JSON array.
+func (r *jsonReader) queueChanges(chunks *chunkQueue) error {
+	var chunk []byte
+	for items := 0; r.d.PeekKind() != ']'; {
+		chunk = append(chunk[:0], '[')
+		lines := r.line - 1
+		for len(chunk) < chunkBytes && r.d.PeekKind() != ']' {
+			change, err := r.d.ReadValue()
+			if err != nil {
+				return err
+			}
+			if items++; items > maxChanges {
+				r.addErr = errTooManyChanges
+				return r.addErr
+			}
+			passed := r.advanceTo(r.d.InputOffset())
+			if comma := bytes.IndexByte(passed[:len(passed)-len(change)], ','); comma >= 0 && len(chunk) == 1 {
+				passed[comma] = ' ' // it follows the last change of the previous chunk
+			}
+			chunk = append(chunk, passed...)
+		}
+		if err := chunks.push(append(chunk, ']'), lines); err != nil {
+			return err
+		}
+	}
+	_, err := r.d.ReadToken()
+	return err
+}
+
+// addChunk passes the changes in a chunk to add. The argument lines is the number of lines before the chunk in its file.
+func (r *jsonReader) addChunk(chunk []byte, lines int) error {
+	inner := openJSON(bytes.NewReader(chunk), lines+1, nil)
+	_, r.addErr = inner.d.ReadToken() // the opening bracket
+	for r.addErr == nil {
+		inner.used, inner.size = 0, 0
+		switch change, err := inner.value(2, false); {
+		case err != nil:
+			r.addErr = inner.explain(err)
+		case change == nil:
+			return nil
+		default:
+			r.addErr = r.add(change)
+		}
+	}
+	return r.addErr
 }
 
 // newNode returns an empty node in the current line.
