@@ -15,8 +15,7 @@ import (
 )
 
 const (
-	// Base is the size that each buffer may have outside the budget. It is more than a broker's default send buffer can fill in
-	// one round trip.
+	// Base is the size that each buffer may have outside the budget. It holds about as much as a broker's default send buffer.
 	Base = 256 << 10
 	// A buffer may grow while it is smaller than 1/share of the unused budget. So a few busy sockets get large buffers, many get
 	// smaller ones, and the first ones leave room for later ones.
