@@ -17,6 +17,7 @@
 //   - The producer gets an error, or an application exits, stops committing, skips a record or loses a commit.
 //   - After the roll-out, another address reaches a listener behind a sidecar without kcoord, or a broker does not verify transactions.
 //   - An upgrade or a kill of kcoord restarts a broker, moves a partition's leader, or makes an application read a record twice.
+//   - A renewed certificate or a new authority does not reach new connections, or disturbs the cluster in one of these ways.
 //   - With sidecars on new brokers, an existing broker restarts, or its files or settings change.
 //   - A broker whose server.properties a tool has replaced starts without kcoord.
 //   - At the end, an order has no invoice or several.

@@ -142,10 +142,7 @@ func (o *operator) checkManagedFile() {
 	if got := rig.Output(o.t, m.command(o.t.Context(), o.site.adapt("sudo cat /etc/kafka/server.properties"))); strings.TrimSpace(got) != strings.TrimSpace(original) {
 		o.t.Errorf("the broker's file has changed to:\n%s", got)
 	}
-	replace := func(text string) {
-		write(o.t, m.root()+"/home/operator/managed", text)
-		o.run(m, command{script: "sudo install -g kafka -m 640 managed /etc/kafka/new; sudo mv /etc/kafka/new /etc/kafka/server.properties"})
-	}
+	replace := func(text string) { o.install(m, text, "/etc/kafka/server.properties") }
 	replace(strings.ReplaceAll(original, ":"+o.site.listeners[0].port, ":9099"))
 	o.run(m, command{script: "! sudo systemctl restart kafka", output: "…"})
 	o.run(m, command{script: "sudo systemctl stop kafka.service; sudo journalctl -u kafka.service -o cat -n 15", output: "…has changed…run sudo kcoord init…"})

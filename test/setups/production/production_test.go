@@ -31,7 +31,7 @@ func TestPageOnAllBrokers(t *testing.T) {
 	rig.Isolate(t, func(network *rig.Network) {
 		o := newOperator(t, network, example)
 		o.followPage(func() {
-			o.checkRenewal()
+			o.checkRenewals()
 			o.checkMetrics()
 			o.checkStrangers()
 			o.checkEarlyRemoval()
@@ -170,18 +170,6 @@ func (o *operator) checkPorts(m *machine) {
 	if !maps.Equal(got, want) {
 		o.t.Errorf("the open ports of %s are %v, want %v:\n%s", m.name, got, want, sockets)
 	}
-}
-
-// checkRenewal renews the certificate of kafka1 as the page says. kcoord's settings and both processes must stay.
-func (o *operator) checkRenewal() {
-	const script = "sudo cat /etc/kcoord/kcoord.yaml /etc/kcoord/*.properties; sudo systemctl show --property InvocationID kcoord kafka"
-	m := o.site.machines[0]
-	state := func() string { return rig.Output(o.t, m.command(o.t.Context(), "sudo sh -c '"+script+"'")) }
-	o.expectSame("kcoord's settings and processes", state, func() {
-		o.run(nil, command{script: "./certificates.sh kafka1.example.com; scp kafka1.pem kafka1:", output: "…"})
-		o.run(m, command{script: "sudo kcoord init --yes", output: "…"})
-		o.run(m, command{script: "sudo cmp kafka1.pem /etc/kcoord/node.pem"})
-	})
 }
 
 // machinesOf returns nil for the laptop.

@@ -59,18 +59,28 @@ Restart=on-failure
 WantedBy=multi-user.target
 `
 
-// keyStores writes the authority ca.crt, a key store for each host in its arguments, and a certificate for each user.
-const keyStores = `new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"
-$new -subj /CN=kafka-ca -keyout ca.key -out ca.crt
-for host; do
-  $new -subj /CN=$host -CA ca.crt -CAkey ca.key -keyout key -out crt -addext basicConstraints=CA:FALSE \
+// These scripts follow newKey. authorityKeys writes the authority ca.crt. It signs the certificates that the others write
+// for each argument.
+const (
+	newKey        = "new='openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc'\n"
+	authorityKeys = "$new -subj /CN=kafka-ca-$$ -keyout ca.key -out ca.crt\n"
+	brokerKeys    = `for host; do
+  $new -subj /CN=$host -CA ca.crt -CAkey ca.key -keyout key -out $host.crt -addext basicConstraints=CA:FALSE \
     -addext subjectAltName=DNS:$host,DNS:kafka.example.com
-  openssl pkcs12 -export -inkey key -in crt -out $host.p12 -passout pass:KEYSTORE_PASSWORD
-done
-for user in admin shop kcoord; do
+  openssl pkcs12 -export -inkey key -in $host.crt -out $host.p12 -passout pass:KEYSTORE_PASSWORD
+done`
+	userKeys = `for user; do
   $new -subj /CN=$user -CA ca.crt -CAkey ca.key -keyout key -out crt -addext basicConstraints=CA:FALSE
   cat key crt >$user.pem
 done`
+)
+
+// issue runs such a script in the folder keys.
+func issue(t *testing.T, keys, script string, names ...string) {
+	cmd := exec.Command("sh", append([]string{"-ec", newKey + script, "sh"}, names...)...)
+	cmd.Dir = keys
+	rig.Output(t, cmd)
+}
 
 // scp stands in for the real one. Its folder has a link to the root of each machine.
 const scp = `#!/bin/bash
@@ -93,21 +103,21 @@ func startSite(t *testing.T, network *rig.Network, c cluster) *site {
 	s := &site{cluster: c, t: t, keys: t.TempDir(), laptop: t.TempDir(), programs: t.TempDir()}
 	write(t, filepath.Join(s.programs, "scp"), scp)
 	names := "127.0.0.1 localhost\n"
-	keys := exec.Command("sh", "-ec", keyStores, "sh")
+	issue(t, s.keys, authorityKeys+userKeys, "admin", "shop", "kcoord")
 	var all []*machine
 	for id := int32(1); id <= 6; id++ {
 		h := network.AddHost()
 		m := &machine{id: id, name: fmt.Sprint("kafka", id), ip: h.IP, network: h}
-		all, keys.Args = append(all, m), append(keys.Args, m.host())
+		all = append(all, m)
+		issue(t, s.keys, brokerKeys, m.host())
 		names += fmt.Sprintln(m.ip, m.host(), m.name)
 	}
-	s.machines, s.existing, s.spare, keys.Dir = all[:3], all[:3], all[3], s.keys
+	s.machines, s.existing, s.spare = all[:3], all[:3], all[3]
 	if c.choice == newBrokers {
 		s.existing = all[3:]
 	}
-	rig.Output(t, keys)
-	write(t, filepath.Join(keys.Dir, "hosts"), names+fmt.Sprintln(s.existing[0].ip, bootstrapHost))
-	rig.Output(t, exec.Command("mount", "--bind", filepath.Join(keys.Dir, "hosts"), "/etc/hosts")) // only in the test's namespace
+	write(t, filepath.Join(s.keys, "hosts"), names+fmt.Sprintln(s.existing[0].ip, bootstrapHost))
+	rig.Output(t, exec.Command("mount", "--bind", filepath.Join(s.keys, "hosts"), "/etc/hosts")) // only in the test's namespace
 
 	for _, m := range s.existing {
 		s.boot(m, s.filesOf(m))

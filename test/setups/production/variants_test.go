@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestMutualTLS rolls out on brokers that log in at each other with certificates, as their clients do.
+// TestMutualTLS rolls out on brokers that log in at each other with certificates, as their clients do. Then it adds an authority.
 func TestMutualTLS(t *testing.T) {
 	c := example
 	c.differences = append([]string{
@@ -28,6 +28,8 @@ func TestMutualTLS(t *testing.T) {
 		o.workload = startWorkload(t, o.site)
 		o.rollOut(readPage(t, allBrokers)[:rollOutEnd])
 		o.expectNoDisturbance(func() { o.follow(onEach(command{script: "sudo systemctl restart kcoord"}, wait)) })
+		o.checkNewAuthority()
+		o.checkRenewals()
 		o.workload.finish()
 	})
 }
