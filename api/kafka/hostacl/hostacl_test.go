@@ -3,6 +3,7 @@ package hostacl
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 )
 
@@ -287,5 +289,41 @@ func TestHostsAddNoSamples(t *testing.T) {
 	}
 	if got := setOf(acls...).samples("User:bob", topic); len(got) != 3 {
 		t.Errorf("two patterns have %d samples", len(got))
+	}
+}
+
+func TestDeletionWithZooKeeper(t *testing.T) {
+	versions := &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.LeaderAndISR.Int16()}}}
+	byID := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: [16]byte{'a'}}}}
+	for _, denied := range []string{"describe", "delete"} {
+		s := setOf("allow User:bob * all topic *", "allow User:bob * delete cluster kafka-cluster", "deny User:bob 10.0.0.7 "+denied+" topic a")
+		l, err := s.LimitsOf(Client{Principal: "User:bob", Addr: socketAt(here), Via: socketAt(gateway), Broker: ordinary, Versions: versions})
+		if err != nil || !errors.Is(l.Check(byID, byFirstByte), ErrRefused) {
+			t.Errorf("bob deletes a topic without the right to %s it (%v)", denied, err)
+		}
+	}
+}
+
+// withoutACLs is a broker that does not answer DescribeAcls.
+type withoutACLs struct{ access.Broker }
+
+func (b withoutACLs) Ask(req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.DescribeACLs.Int16() {
+		return nil, io.EOF
+	}
+	return b.Broker.Ask(req)
+}
+
+func TestReplicationNeedsNoAnswerAboutACLs(t *testing.T) {
+	s := Unknown(io.EOF, setOf("allow User:bob 10.0.1.1 read topic a"))
+	c := Client{
+		Principal: "User:broker", Addr: socketAt(here), Via: socketAt(gateway), IsAtSidecar: true,
+		Versions: &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 3}}},
+	}
+	for _, isBroker := range []bool{true, false} {
+		c.Broker = withoutACLs{accesstest.Allowing(func(string) bool { return isBroker })}
+		if _, err := s.LimitsOf(c); (err == nil) != isBroker {
+			t.Errorf("with CLUSTER_ACTION %t: %v", isBroker, err)
+		}
 	}
 }

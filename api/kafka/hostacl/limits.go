@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	brokers "github.com/kcoord/kcoord/internal/cluster"
 )
 
 // Client is a client that has logged in through kcoord.
@@ -34,6 +35,7 @@ type Limits struct {
 
 	isUnnamed       bool // the broker does not name the client's principal
 	isOpenByDefault bool // the broker allows everything on resources without ACLs
+	hasZooKeeper    bool
 }
 
 // LimitsOf returns the limits that kcoord must enforce for a client, or nil if the broker's own checks are enough. It may test
@@ -58,6 +60,7 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	if isSuperUser, err := s.isSuperUser(c); isSuperUser || err != nil {
 		return nil, err
 	}
+	l.hasZooKeeper = brokers.MaxVersion(c.Versions, kmsg.LeaderAndISR) >= 0
 	var err error
 	if l.isOpenByDefault, err = s.isOpenByDefault(c.Broker); err != nil {
 		return nil, err
@@ -65,23 +68,26 @@ func (s *Set) LimitsOf(c Client) (*Limits, error) {
 	return l, nil
 }
 
-// limitsWhileUnknown refuses the client, with two exceptions. A client that may read the ACLs gets the limits that they give it,
-// so an administrator can repair kcoord's account. And a sidecar applies the last known ACLs to a client with CLUSTER_ACTION, so
-// replication goes on.
-func (s *Set) limitsWhileUnknown(c Client) (*Limits, error) {
-	if c.Versions != nil {
+// limitsWhileUnknown refuses the client, with two exceptions. A sidecar applies the last known ACLs to a client with
+// CLUSTER_ACTION, so replication goes on. And a client that may read the ACLs gets the limits that they give it, so an
+// administrator can repair kcoord's account.
+func (s *Set) limitsWhileUnknown(c Client) (_ *Limits, err error) {
+	var isBroker bool
+	if c.IsAtSidecar {
+		if isBroker, err = access.Allowed(c.Broker, access.ClusterAction, access.Cluster); err != nil {
+			return nil, err
+		}
+	}
+	// A failed read ends the connection, so a broker tries one only if kcoord has no ACLs to apply.
+	if c.Versions != nil && (!isBroker || s.lastKnown.digest == 0) {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
 			return read.LimitsOf(c)
 		} else if !errors.Is(err, ErrHidden) {
 			return nil, err
 		}
 	}
-	if c.IsAtSidecar {
-		if isBroker, err := access.Allowed(c.Broker, access.ClusterAction, access.Cluster); err != nil {
-			return nil, err
-		} else if isBroker {
-			return s.lastKnown.limitsOfBroker(c)
-		}
+	if isBroker {
+		return s.lastKnown.limitsOfBroker(c)
 	}
 	return nil, fmt.Errorf("%w: %w", ErrUnknown, s.unknown)
 }

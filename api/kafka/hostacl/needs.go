@@ -141,6 +141,9 @@ func (l *Limits) needsOf(req kmsg.Request) []need {
 			return []need{on(cluster, idempotentWrite), onAll(topic, write).or(idempotentWrite)}
 		}
 	case *kmsg.DeleteTopicsRequest:
+		if l.hasZooKeeper { // such a broker ignores the rights on the cluster, and demands DESCRIBE for an id too
+			return []need{on(topic, remove), on(topic, describe)}
+		}
 		if len(r.TopicNames) == 0 && !slices.ContainsFunc(r.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool { return t.Topic != nil }) {
 			return []need{on(topic, remove).or(remove)} // only a name needs DESCRIBE
 		}
