@@ -246,12 +246,11 @@ func (b OwnBroker) CompareLimits(l Listener, hasMoved bool) error {
 	if !hasMoved && b.File.Values[perIPKey]+b.File.Values[overridesKey] != "" && !b.Running.IsDynamic(overridesKey) {
 		return nil // the move adds the exception
 	}
-	general := numberOrZero(cmp.Or(b.get(perIPKey), highest))
-	limit := general
+	limit := numberOrZero(cmp.Or(b.get(perIPKey), highest))
 	for _, override := range split(b.get(overridesKey), ",") {
 		if l.isUpstreamHost(override) {
 			limit = numberOrZero(portOf(override))
-			if limit > general || limit >= enoughForAll {
+			if limit >= enoughForAll {
 				return nil
 			}
 		}

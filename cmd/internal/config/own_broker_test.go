@@ -95,6 +95,8 @@ func TestCompareWithOwnBroker(t *testing.T) {
 		{static: "advertised.listeners= listeners=CLIENT://:9093", isUnmoved: true},
 		{dynamic: "listeners=CLIENT://:9093", isUnmoved: true, want: "listeners from kafka-configs"},
 
+		{dynamic: perIPKey + "=100 " + overridesKey + "=127.0.0.1:200", want: "only 200 connections from all clients"},
+
 		{dynamic: ofClient + keystoreKey + "=/new.p12", isUnmoved: true},
 		{dynamic: ofClient + "ssl.keystore.key=", want: "cannot follow " + ofClient + "ssl.keystore.key"},
 
