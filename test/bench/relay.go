@@ -9,7 +9,7 @@ func (b *bench) relay() {
 	b.report([]*server{b.startSplit("at the leader", "1"), b.startSplit("at a follower", "2")}, b.commitLoad(b.partitions[0], 0))
 }
 
-// startSplit starts sidecars on new brokers, of which the first gets all groups, and lets a node lead the quorum.
+// startSplit starts sidecars on new brokers, and lets a node lead the quorum. The first broker gets all groups.
 func (b *bench) startSplit(name, leader string) *server {
 	settings := b.kcoordSettings()
 	settings["offsets.mirror.enable"] = "false" // it would compete with the next turn

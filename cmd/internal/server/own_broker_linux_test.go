@@ -237,11 +237,11 @@ func TestLimitForEachHost(t *testing.T) {
 	eventually(t, func() error {
 		dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 		nc, err := tls.DialWithDialer(dialer, "tcp", fmt.Sprint("127.0.0.1:", m.port), &tls.Config{InsecureSkipVerify: true})
-		if err != nil {
-			return nil
+		if err == nil {
+			nc.Close()
+			return errors.New("a host without connections is admitted")
 		}
-		nc.Close()
-		return errors.New("a host without connections is admitted")
+		return nil
 	})
 
 	// AlterConfigs deletes the keys that it does not name.

@@ -151,7 +151,7 @@ func (f Facts) lacksTransactionsTopic() bool {
 }
 
 // needsTransactionsTopic reports whether only the lack of __transaction_state keeps the verification from kcoord. Without that
-// topic, a broker has nobody to ask, and refuses all records of transactions.
+// topic, a broker has no coordinator to ask, and refuses all records of transactions.
 func (f Facts) needsTransactionsTopic() bool {
 	return f.lacksTransactionsTopic() && f.checkInterBroker(f.Live) == nil
 }

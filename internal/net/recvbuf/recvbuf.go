@@ -5,7 +5,7 @@
 // milliseconds, and the kernel has acknowledged them. So a Budget counts the size of each buffer, whether it is full or not.
 //
 // A small fixed size would cost CPU on a fast link, and throughput on a distant one. So Linux keeps choosing the sizes, and a Budget
-// only stops their growth. Nobody waits for memory, and no connection is closed.
+// only stops their growth. It never blocks a read, and closes no connection.
 package recvbuf
 
 import (

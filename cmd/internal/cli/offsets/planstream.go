@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/klauspost/compress/s2"
+	"github.com/klauspost/compress/snappy"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/kcoord/kcoord/internal/text/textfile"
@@ -117,7 +117,7 @@ type queuedChunk struct {
 
 // push queues a copy of a chunk. If the queue is full, it parses the oldest chunks.
 func (q *chunkQueue) push(chunk []byte, lines int) error {
-	compressed := bytes.Clone(s2.Encode(nil, chunk)) // Encode's result has room for the whole chunk
+	compressed := bytes.Clone(snappy.Encode(nil, chunk)) // Encode's result has room for the whole chunk
 	q.chunks, q.size = append(q.chunks, queuedChunk{compressed, lines}), q.size+len(compressed)
 	return q.parseDownTo(maxQueuedBytes)
 }
@@ -127,7 +127,7 @@ func (q *chunkQueue) parseDownTo(size int) error {
 	for q.size > size {
 		oldest := q.chunks[0]
 		q.chunks, q.size = slices.Delete(q.chunks, 0, 1), q.size-len(oldest.compressed)
-		chunk, err := s2.Decode(nil, oldest.compressed)
+		chunk, err := snappy.Decode(nil, oldest.compressed)
 		if err != nil {
 			return err
 		}
