@@ -139,8 +139,12 @@ func (s Settings) pkcs12Trusted(data string) ([]*x509.Certificate, error) {
 	if certs, err := pkcs12.DecodeTrustStore([]byte(data), ""); err == nil { // unprotected, like Java's cacerts
 		return certs, nil
 	}
-	if _, first, others, err := pkcs12.DecodeChain([]byte(data), s.TruststorePassword); err == nil { // a key store can serve as a trust store
-		return append(others, first), nil
+	if key, first, others, err := pkcs12.DecodeChain([]byte(data), s.TruststorePassword); err == nil { // a key store can serve as a trust store
+		all := append([]*x509.Certificate{first}, others...)
+		if s.IsOwnPort || !s.ChecksClients() { // these admit no clients in Kafka's place, and existing set-ups rely on the key's chain
+			return all, nil
+		}
+		return trustedByJava([]byte(data), s.TruststorePassword, key, all)
 	}
 	return nil, fmt.Errorf("%w: create the store with keytool -importcert, or use a PEM file", err)
 }

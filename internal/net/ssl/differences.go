@@ -52,21 +52,7 @@ func (s *Stores) Differences(ctx context.Context) (all []string) {
 	if len(c.chain) > 0 && hasSHA1(c.chain[0]) {
 		all = append(all, "has a certificate that is signed with SHA-1. If the certificates of clients or other brokers are too, kcoord refuses them")
 	}
-	if names := subjectsOf(c.trustedByChain(), canSign); names != nil {
-		all = append(all, fmt.Sprintf("uses a PKCS12 key store as its trust store, so it trusts %s. Java does so only after keytool -importcert. Use a separate trust store", firstOf(names)))
-	}
 	return all
-}
-
-// trustedByChain returns the trusted certificates that may be in a PKCS12 store only as the chain of its key. The library does
-// not tell these apart from the entries that Java trusts.
-func (c *content) trustedByChain() []*x509.Certificate {
-	if store := c.sources.truststore; store.isPKCS12() {
-		if _, certs, err := (Settings{KeystorePassword: c.settings.TruststorePassword}).pkcs12Key(store.data); err == nil {
-			return certs[1:]
-		}
-	}
-	return nil
 }
 
 func subjectsOf(certs []*x509.Certificate, matches func(*x509.Certificate) bool) (subjects []string) {

@@ -117,14 +117,22 @@ func decryptKey(block *pem.Block, password string) (any, error) {
 	if _, err := asn1.Unmarshal(block.Bytes, &key); err != nil || !key.Algorithm.ID.Equal(tripleDES) {
 		return pkcs8.ParsePKCS8PrivateKey(block.Bytes, []byte(password))
 	}
+	der, err := key.Algorithm.Parameters.decrypt(password, key.Data)
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParsePKCS8PrivateKey(der) // the parser ignores the cipher's padding
+}
+
+// decrypt overwrites data with the plain text and its padding, and returns it.
+func (p passwordParameters) decrypt(password string, data []byte) ([]byte, error) {
 	const forKey, forIV = 1, 2
-	p := key.Algorithm.Parameters
 	c, err := des.NewTripleDESCipher(p.derive(password, forKey, 3*des.BlockSize))
 	if err != nil {
 		return nil, err
 	}
-	cipher.NewCBCDecrypter(c, p.derive(password, forIV, des.BlockSize)).CryptBlocks(key.Data, key.Data)
-	return x509.ParsePKCS8PrivateKey(key.Data) // the parser ignores the cipher's padding
+	cipher.NewCBCDecrypter(c, p.derive(password, forIV, des.BlockSize)).CryptBlocks(data, data)
+	return data, nil
 }
 
 // derive returns n bytes as described in RFC 7292, appendix B.2.

@@ -5,6 +5,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,40 @@ func TestListenerAdmitsWhomJavaAdmits(t *testing.T) {
 	}
 }
 
+// The listener's certificates are those that the trust manager of Java 25 accepts.
+func TestKeyStoreAsTrustStore(t *testing.T) {
+	t.Chdir("testdata")
+	trusted := func(s ssl.Settings, file string) (string, error) {
+		s.TruststoreLocation, s.TruststorePassword = file, storePassword
+		stores, err := ssl.Open(s)
+		if err != nil {
+			return "", err
+		}
+		var names []string
+		for _, c := range stores.Trusted() {
+			names = append(names, c.Subject.CommonName)
+		}
+		slices.Sort(names)
+		return strings.Join(names, " "), nil
+	}
+	listener := ssl.Settings{ClientAuth: ssl.ClientAuthRequested}
+	for file, want := range map[string]string{
+		"openssl.p12": "alice", "legacy.p12": "alice", "chain.p12": "alice", "other.p12": "alice other",
+		"keytool.p12": "alice ca", "imported-3des.p12": "alice ca", "keytool.jks": "alice ca",
+	} {
+		if got, err := trusted(listener, file); got != want {
+			t.Errorf("%s: a listener trusts %q (%v), want %q", file, got, err, want)
+		}
+	}
+	_, err := trusted(listener, "imported-rc2.p12")
+	checkError(t, err, "keytool -importkeystore")
+	for _, s := range []ssl.Settings{{}, {ClientAuth: ssl.ClientAuthRequired, IsOwnPort: true}} {
+		if got, err := trusted(s, "openssl.p12"); got != "alice ca" {
+			t.Errorf("%+v replaces no listener of Kafka, but trusts %q (%v)", s, got, err)
+		}
+	}
+}
+
 func TestClientIgnoresTheDatesOfAnAuthority(t *testing.T) {
 	old := authority(t, new(ssltest.CA), "old", expired)
 	server := ssltest.Open(t, ssl.Settings{KeystoreLocation: old.Issue(t, "broker").Keystore})
@@ -119,7 +154,7 @@ func TestDifferences(t *testing.T) {
 
 		{ClientAuth: ssl.ClientAuthRequired, TruststoreLocation: ca.Truststore, KeystoreLocation: ca.Sign(t, &x509.Certificate{SignatureAlgorithm: x509.ECDSAWithSHA1}).Keystore}: "has a certificate that is signed with SHA-1",
 
-		{ClientAuth: ssl.ClientAuthRequired, TruststoreLocation: "testdata/keytool.p12", TruststorePassword: storePassword}: "PKCS12 key store as its trust store, so it trusts CN=ca",
+		{ClientAuth: ssl.ClientAuthRequired, TruststoreLocation: "testdata/keytool.p12", TruststorePassword: storePassword}: "",
 		{ClientAuth: ssl.ClientAuthRequired, TruststoreLocation: "testdata/trust.p12", TruststorePassword: storePassword}:   "",
 
 		{CipherSuites: dhe}: "kcoord lacks TLS_DHE_RSA_WITH_AES_256_GCM_SHA384",

@@ -184,7 +184,7 @@ func pemText(c *x509.Certificate) string {
 // type is PEM, the copy is PKCS12, which Java reads even if the type is JKS.
 func (b *broker) truststoreWith(l listener, issuer *x509.Certificate) ([]byte, error) {
 	password := l.tlsValue("ssl.truststore.password").text
-	stores, err := ssl.Open(ssl.Settings{TruststoreLocation: l.tlsValue(truststoreKey).text, TruststorePassword: password})
+	stores, err := ssl.Open(ssl.Settings{TruststoreLocation: l.tlsValue(truststoreKey).text, TruststorePassword: password, ClientAuth: ssl.ClientAuthRequired})
 	if err != nil {
 		return nil, err
 	}

@@ -546,6 +546,19 @@ func (s *site) useMutualTLS(storeType, store string) {
 		"ssl.truststore.type="+storeType+"\nssl.truststore.location="+write(s, s.root+"/etc/kafka/clients", read(s.T, store))+"\n")
 }
 
+func TestLoopbackListenerDoesNotTrustTheChainOfAKey(t *testing.T) {
+	s := newSite(t)
+	own := s.ca.Issue(t, "broker")
+	content, _ := pkcs12.Modern.Encode(own.PrivateKey, own.Leaf, []*x509.Certificate{s.ca.Leaf}, "TRUST-SECRET")
+	s.appendTo(s.options.Properties, "ssl.truststore.password=TRUST-SECRET\n")
+	s.useMutualTLS("PKCS12", write(t, s.root+"/store", string(content)))
+	s.mustInit()
+	got := ssltest.Open(t, ssl.Settings{TruststoreLocation: s.root + "/etc/kafka/kcoord-client.truststore", TruststorePassword: "TRUST-SECRET"}).Trusted()
+	if slices.ContainsFunc(got, s.ca.Leaf.Equal) || !slices.ContainsFunc(got, own.Leaf.Equal) {
+		t.Errorf("the copy has %d certificates, want the broker's and the issuer's", len(got))
+	}
+}
+
 func TestOnlyTheLoopbackListenerTrustsTheIssuer(t *testing.T) {
 	for storeType, password := range map[string]string{"PEM": "", "JKS": "", "PKCS12": "TRUST-SECRET"} {
 		s := newSite(t)

@@ -37,3 +37,13 @@ cp trust.p12 keytool.p12
 cp trust.jks keytool.jks
 $copy -destkeystore keytool.p12
 $copy -destkeystore keytool.jks -deststoretype JKS -destkeypass key-secret
+
+# Key stores that serve as trust stores. keytool keeps the cipher of a store that it changes.
+$copy -destkeystore chain.p12
+openssl pkcs12 -export -inkey plain.key -in leaf.crt -passout pass:store-secret -certpbe PBE-SHA1-3DES -out imported-3des.p12
+openssl pkcs12 -export -inkey plain.key -in leaf.crt -passout pass:store-secret -legacy -out imported-rc2.p12
+$trust -keystore imported-3des.p12
+$trust -keystore imported-rc2.p12
+openssl req -x509 -noenc -newkey ed25519 -keyout "$tmp/other.key" -subj /CN=other -out "$tmp/other.crt"
+cp chain.p12 other.p12
+keytool -importcert -noprompt -alias other -file "$tmp/other.crt" -storepass store-secret -keystore other.p12
