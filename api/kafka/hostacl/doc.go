@@ -11,7 +11,7 @@
 // kcoord's own address, which a NAT may change.
 //
 // While the ACLs are unknown, kcoord admits only the clients at its own address, those that may read the ACLs themselves, and
-// brokers.
+// brokers that the last known ACLs admit. The data folder keeps these ACLs for the next start.
 //
 // A response can name resources that its request does not. The node that the client is connected to removes the hidden ones, so it
 // does not matter whether a shard, the broker or the quorum's leader has answered. kcoord does not filter the lists of all

@@ -327,3 +327,44 @@ func TestReplicationNeedsNoAnswerAboutACLs(t *testing.T) {
 		}
 	}
 }
+
+// showingACLs is a broker that answers DescribeAcls.
+type showingACLs struct {
+	access.Broker
+	acls []string
+}
+
+func (b showingACLs) Ask(req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.DescribeACLs.Int16() {
+		return &kmsg.DescribeACLsResponse{Resources: accesstest.ACLs(b.acls...)}, nil
+	}
+	return b.Broker.Ask(req)
+}
+
+func TestStoredACLsDoNotStopTheReplication(t *testing.T) {
+	const atOldHost, atAnyHost = "allow User:broker 10.9.9.9 cluster_action cluster kafka-cluster", "allow User:broker * cluster_action cluster kafka-cluster"
+	b := accesstest.Allowing(func(string) bool { return true })
+	for name, c := range map[string]struct {
+		stored *Set
+		broker access.Broker
+	}{
+		"the broker does not answer":  {setOf(atOldHost, atAnyHost), withoutACLs{b}},
+		"the stored ACLs are too old": {setOf(atOldHost), showingACLs{b, []string{atAnyHost}}},
+	} {
+		if _, err := Unknown(io.EOF, Decode(c.stored.Encode())).LimitsOf(Client{
+			Principal: "User:broker", Addr: socketAt(here), Via: socketAt(gateway), IsAtSidecar: true, Broker: c.broker,
+			Versions: &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 3}}},
+		}); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestEncodeKeepsRanges(t *testing.T) {
+	for _, hasRanges := range []bool{false, true} {
+		s := newSet(accesstest.ACLs("deny User:bob 10.0.0.0/8 read topic a*", "deny User:bob 10.0.0.7 read topic b"), hasRanges)
+		if !Decode(s.Encode()).Equal(s) {
+			t.Errorf("with ranges %t, the ACLs have changed", hasRanges)
+		}
+	}
+}

@@ -78,18 +78,25 @@ func (s *Set) limitsWhileUnknown(c Client) (_ *Limits, err error) {
 			return nil, err
 		}
 	}
-	// A failed read ends the connection, so a broker tries one only if kcoord has no ACLs to apply.
-	if c.Versions != nil && (!isBroker || s.lastKnown.digest == 0) {
+	refusal := fmt.Errorf("%w: %w", ErrUnknown, s.unknown)
+	// A failed read ends the connection, so a broker tries one only if kcoord has no ACLs that admit it.
+	if isBroker && s.lastKnown.digest != 0 {
+		var l *Limits
+		if l, refusal = s.lastKnown.limitsOfBroker(c); !errors.Is(refusal, ErrRefused) {
+			return l, refusal
+		}
+	}
+	if c.Versions != nil {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
 			return read.LimitsOf(c)
 		} else if !errors.Is(err, ErrHidden) {
 			return nil, err
 		}
 	}
-	if isBroker {
-		return s.lastKnown.limitsOfBroker(c)
+	if isBroker && s.lastKnown.IsEmpty() {
+		return nil, nil
 	}
-	return nil, fmt.Errorf("%w: %w", ErrUnknown, s.unknown)
+	return nil, refusal
 }
 
 // limitsOfBroker is like LimitsOf, but refuses a client that lacks CLUSTER_ACTION at its own address.

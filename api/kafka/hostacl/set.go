@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,18 +30,41 @@ type Set struct {
 	longestPrefix int    // in bytes
 	digest        uint64 // the sum of the hashes of all ACLs, so their order does not matter
 
+	resources []kmsg.DescribeACLsResponseResource // with hasRanges, the arguments of newSet
+	hasRanges bool
+
 	unknown   error // why the ACLs could not be read, or nil
-	lastKnown *Set  // set only with unknown
+	lastKnown *Set  // set only with unknown; it is itself unknown if the last ACLs named a host, but are lost
 }
 
 var digestSeed = maphash.MakeSeed()
 
 // Unknown returns the Set to use if kcoord could not read the ACLs. The Set does not count as empty, because one of the unread
-// ACLs may name a host. The argument previous is the Set that was in use until now, or nil.
+// ACLs may name a host. The argument previous is the Set that was in use until now or before a restart, or nil.
 func Unknown(reason error, previous *Set) *Set {
 	previous = cmp.Or(previous, &Set{})
 	return &Set{unknown: reason, lastKnown: cmp.Or(previous.lastKnown, previous)}
 }
+
+// encodedVersion is the version of the DescribeAcls response in the result of Encode.
+const encodedVersion = 3
+
+// Encode returns the ACLs in a form that Decode reads: one byte for hasRanges, and a DescribeAcls response. Data folders keep it,
+// so the format must not change.
+func (s *Set) Encode() []byte {
+	return (&kmsg.DescribeACLsResponse{Version: encodedVersion, Resources: s.resources}).AppendTo(kbin.AppendBool(nil, s.hasRanges))
+}
+
+// Decode reverses Encode. If the data is empty or incomplete, the ACLs of the result are unknown.
+func Decode(data []byte) *Set {
+	resp := kmsg.DescribeACLsResponse{Version: encodedVersion}
+	if len(data) == 0 || resp.ReadFrom(data[1:]) != nil {
+		return &Set{unknown: errLost}
+	}
+	return newSet(resp.Resources, data[0] != 0)
+}
+
+var errLost = errors.New("the data folder lacks the last known ACLs")
 
 type indexKey struct {
 	principal string
@@ -79,7 +103,7 @@ func matchesRanges(versions *kmsg.ApiVersionsResponse) bool {
 }
 
 func newSet(resources []kmsg.DescribeACLsResponseResource, hasRanges bool) *Set {
-	s := &Set{ofPrincipal: map[string][]*ACL{}, byPattern: map[indexKey][]*ACL{}, patterns: map[pattern]bool{}}
+	s := &Set{ofPrincipal: map[string][]*ACL{}, byPattern: map[indexKey][]*ACL{}, patterns: map[pattern]bool{}, resources: resources, hasRanges: hasRanges}
 	for _, r := range resources {
 		p := pattern{r.ResourceType, r.ResourceName, r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed}
 		if p.isPrefix {

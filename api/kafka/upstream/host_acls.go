@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,11 +52,11 @@ type hostACLs struct {
 	problem atomic.Pointer[string] // why the latest read has failed, and what to do
 
 	// Only watchHostACLs uses these fields.
-	failures  int       // the number of failed reads in a row; starts again when wasHidden changes
-	wasHidden bool      // true if the broker refused the latest failed read (hostacl.ErrHidden), false if it did not answer
-	hadAny    bool      // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
-	keptSince time.Time // when kcoord gave up on the first read after the latest successful one; zero if it has not
-	reported  *bool     // the latest value for which Options.OnHostACLs has returned no error
+	failures  int          // the number of failed reads in a row; starts again when wasHidden changes
+	wasHidden bool         // true if the broker refused the latest failed read (hostacl.ErrHidden), false if it did not answer
+	hadAny    bool         // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
+	keptSince time.Time    // when kcoord gave up on the first read after the latest successful one; zero if it has not
+	reported  *hostacl.Set // the latest value for which Options.OnHostACLs has returned no error
 }
 
 func (h *hostACLs) init(isWatched bool) {
@@ -192,7 +193,7 @@ func (b *Broker) keepHostACLs(cause error, advice string) {
 	problem := "kcoord cannot read the ACLs, so new ACLs for hosts do not hold: " + advice
 	if known := h.set.Load(); known == nil || known.WhyUnknown() != nil || isStale {
 		problem = "kcoord cannot read the ACLs, so it refuses clients from other addresses than its own: " + advice
-		h.set.Store(hostacl.Unknown(errors.New(problem), known)) // store a new value each time: when the pointer changes, kcoord tries again to read the ACLs over each client's own connection
+		h.set.Store(hostacl.Unknown(errors.New(problem), cmp.Or(known, b.o.LastHostACLs))) // store a new value each time: when the pointer changes, kcoord tries again to read the ACLs over each client's own connection
 	}
 	if old := h.problem.Swap(&problem); old == nil || *old != problem {
 		b.o.Log.Error().Err(cause).Msg(problem)
@@ -203,8 +204,8 @@ func (b *Broker) storeHostACLs(set *hostacl.Set) {
 	h, areAny := &b.hostACLs, !set.IsEmpty()
 	h.hadAny, h.keptSince = areAny, time.Time{}
 	h.problem.Store(nil)
-	if b.o.OnHostACLs != nil && (h.reported == nil || *h.reported != areAny) && b.o.OnHostACLs(areAny) == nil {
-		h.reported = &areAny
+	if b.o.OnHostACLs != nil && (h.reported == nil || !h.reported.Equal(set)) && b.o.OnHostACLs(set) == nil {
+		h.reported = set
 	}
 	old := h.set.Load()
 	if old != nil && old != assumedNoACLs && old.Equal(set) {

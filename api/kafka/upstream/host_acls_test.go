@@ -1,6 +1,8 @@
 package upstream
 
 import (
+	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
 func showing(code int16, acls ...string) func() kmsg.Response {
@@ -73,8 +76,8 @@ func TestUnreadableACLs(t *testing.T) {
 			b.acls = func() kmsg.Response { reads++; return c.answer() }
 			var log lines
 			var reported []bool
-			up := b.open(t, Options{WatchHostACLs: true, HadHostACLs: c.had, Log: zerolog.New(&log), OnHostACLs: func(areAny bool) error {
-				b.with(func() { reported = append(reported, areAny) })
+			up := b.open(t, Options{WatchHostACLs: true, HadHostACLs: c.had, Log: zerolog.New(&log), OnHostACLs: func(set *hostacl.Set) error {
+				b.with(func() { reported = append(reported, !set.IsEmpty()) })
 				return nil
 			}})
 			time.Sleep(10 * time.Minute) // fake time
@@ -97,6 +100,41 @@ func TestUnreadableACLs(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The broker grants CLUSTER_ACTION to every client, because it sees kcoord's address.
+func TestBrokersAfterARestartWithUnreadableACLs(t *testing.T) {
+	const atKcoord, grant = "allow User:broker 127.0.0.1 cluster_action cluster kafka-cluster", "allow User:broker %s cluster_action cluster kafka-cluster"
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker()
+		var stored []byte
+		first := b.open(t, Options{WatchHostACLs: true, OnHostACLs: func(set *hostacl.Set) error {
+			b.with(func() { stored = set.Encode() })
+			return nil
+		}})
+		for _, host := range []string{"10.0.0.7", "10.0.0.1"} {
+			b.with(func() { b.acls = showing(0, atKcoord, fmt.Sprintf(grant, host)) })
+			time.Sleep(time.Minute) // fake time
+		}
+		first.Close()
+
+		b.with(func() { b.acls = showing(kerr.ClusterAuthorizationFailed.Code) })
+		for admitted, encoded := range map[string][]byte{"10.0.0.1": stored, "nobody": nil} {
+			set, err := b.open(t, Options{WatchHostACLs: true, HadHostACLs: new(true), LastHostACLs: hostacl.Decode(encoded)}).HostACLs(t.Context())
+			if err != nil || set.WhyUnknown() == nil {
+				t.Fatalf("the ACLs are not unknown (%v)", err)
+			}
+			for _, host := range []string{"10.0.0.1", "10.0.0.7"} {
+				_, err := set.LimitsOf(hostacl.Client{
+					Principal: "User:broker", Addr: &net.TCPAddr{IP: net.ParseIP(host)}, Via: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)},
+					Broker: accesstest.Allowing(func(string) bool { return true }), IsAtSidecar: true,
+				})
+				if (err == nil) != (host == admitted) {
+					t.Errorf("the ACLs admit %s, and %s gets the error %v", admitted, host, err)
+				}
+			}
+		}
+	})
 }
 
 func TestACLsAfterAFailedLogin(t *testing.T) {

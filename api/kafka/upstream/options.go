@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
 const defaultTimeout = 3 * time.Second
@@ -57,9 +59,12 @@ type Options struct {
 	// HadHostACLs tells whether any ACL named a host when the previous run of kcoord last read the ACLs. It is nil if that is
 	// unknown. kcoord uses this value until the current run has read the ACLs.
 	HadHostACLs *bool
-	// OnHostACLs reports whether any ACL names a host. It is called after the first read of the ACLs, and after each read that
-	// changes the answer. If it returns an error, it is called again. It may be nil.
-	OnHostACLs func(areAny bool) error
+	// LastHostACLs are the ACLs of that read if HadHostACLs is true, and otherwise nil. They apply to brokers while the ACLs are
+	// unknown.
+	LastHostACLs *hostacl.Set
+	// OnHostACLs is called after the first read of the ACLs, and after each read that finds a change. If it returns an error, it is
+	// called again. It may be nil.
+	OnHostACLs func(*hostacl.Set) error
 	// HadNoAuthorizer tells whether the brokers had no authorizer in the previous run of kcoord. It applies only if no broker
 	// responds.
 	HadNoAuthorizer bool

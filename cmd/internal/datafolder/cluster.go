@@ -1,9 +1,14 @@
 package datafolder
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
@@ -76,7 +81,33 @@ func HadHostACLs(folder string) *bool {
 	return nil
 }
 
-// RememberHostACLs stores whether an ACL names a host.
-func RememberHostACLs(folder string, areAny bool) error {
-	return remember(folder, hostACLsKey, strconv.FormatBool(areAny))
+// hostACLsFile has a checksum, and then all ACLs of the latest read. It exists only if one of them names a host. Releases before
+// 0.9.0 ignore it.
+const hostACLsFile = "host-acls"
+
+// LastHostACLs returns the ACLs of kcoord's latest read, or nil if none of them named a host. If their file is missing or damaged,
+// the ACLs of the result are unknown.
+func LastHostACLs(folder string) *hostacl.Set {
+	if had := HadHostACLs(folder); had == nil || !*had {
+		return nil
+	}
+	content, _ := os.ReadFile(filepath.Join(folder, hostACLsFile)) // after an error, the checksum does not match
+	sum, encoded, _ := strings.Cut(string(content), "\n")
+	if sum != hexChecksum(encoded) {
+		encoded = ""
+	}
+	return hostacl.Decode([]byte(encoded))
+}
+
+// RememberHostACLs stores whether an ACL names a host. If one does, it also stores the ACLs.
+func RememberHostACLs(folder string, set *hostacl.Set) error {
+	file := filepath.Join(folder, hostACLsFile)
+	if set.IsEmpty() {
+		if err := remember(folder, hostACLsKey, "false"); err != nil {
+			return err
+		}
+		return os.RemoveAll(file)
+	}
+	encoded := string(set.Encode())
+	return errors.Join(writeDurably(file, hexChecksum(encoded)+"\n"+encoded), remember(folder, hostACLsKey, "true"))
 }

@@ -1,9 +1,15 @@
 package datafolder
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
 // TestClusterIDIsKept checks that characters with a meaning in properties files survive in a cluster id. Otherwise the
@@ -39,10 +45,21 @@ func TestHostACLsAreRemembered(t *testing.T) {
 	if had := HadHostACLs(folder); had != nil {
 		t.Errorf("a new folder says %t", *had)
 	}
-	for _, areAny := range []bool{false, true} {
-		err := RememberHostACLs(folder, areAny)
-		if had := HadHostACLs(folder); err != nil || had == nil || *had != areAny {
-			t.Errorf("%t: got %v and %v", areAny, had, err)
+	encoded := &kmsg.DescribeACLsResponse{Version: 3, Resources: accesstest.ACLs("deny User:bob 10.0.0.7 read topic a")}
+	withHost := hostacl.Decode(encoded.AppendTo([]byte{0}))
+	for _, set := range []*hostacl.Set{{}, withHost, {}, withHost} {
+		err, areAny := RememberHostACLs(folder, set), set == withHost
+		had, last := HadHostACLs(folder), LastHostACLs(folder)
+		if err != nil || had == nil || *had != areAny || (last != nil) != areAny || areAny && !last.Equal(set) {
+			t.Fatalf("%t: got %v, %v and %v", areAny, had, last, err)
 		}
+	}
+	file := filepath.Join(folder, hostACLsFile)
+	content, _ := os.ReadFile(file)
+	if err := os.WriteFile(file, bytes.Replace(content, []byte("bob"), []byte("rob"), 1), 0o600); err != nil || LastHostACLs(folder).WhyUnknown() == nil {
+		t.Errorf("a damaged file counts (%v)", err)
+	}
+	if err := os.Remove(file); err != nil || LastHostACLs(folder).WhyUnknown() == nil { // as in a folder of 0.8.0
+		t.Errorf("the ACLs are known without their file (%v)", err)
 	}
 }

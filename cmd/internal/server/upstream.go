@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config/account"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
@@ -27,8 +28,8 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	o.WatchHostACLs = (o.WatchAuthorizer || s.config.Authorize) && !s.config.WatchesOnly && !s.isEmbedded
 	o.HadNoAuthorizer = datafolder.HadNoAuthorizer(s.config.Data) // the previous run's answer lets groups work even if the broker is down when kcoord starts
 	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
-	o.HadHostACLs = datafolder.HadHostACLs(s.config.Data)
-	o.OnHostACLs = func(areAny bool) error { return datafolder.RememberHostACLs(s.config.Data, areAny) }
+	o.HadHostACLs, o.LastHostACLs = datafolder.HadHostACLs(s.config.Data), datafolder.LastHostACLs(s.config.Data)
+	o.OnHostACLs = func(set *hostacl.Set) error { return datafolder.RememberHostACLs(s.config.Data, set) }
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened
