@@ -10,14 +10,15 @@ import (
 	"github.com/kcoord/kcoord/internal/net/recvbuf"
 )
 
-// Brokers reach each other through their sidecars, often on a listener that clients use too. A sidecar recognizes them by their
-// client ids. Any client can choose such an id, so the id alone decides only about speed: who waits at a shutdown and in the
-// dialQueue, and whose receive buffers may grow.
+// Brokers reach each other through their sidecars, often on a listener that clients use too. A sidecar recognizes brokers by their
+// client ids. Any client can choose such an id, so the id alone gives only two advantages: the connection skips the dialQueue,
+// and closes later at a shutdown.
 //
-// Brokers also have connections and memory of their own, so that clients cannot stop the replication. To use those, a connection
-// must have the right CLUSTER_ACTION too.
+// Brokers also have their own connections, memory and receive buffers, so that clients cannot stop the replication. A connection
+// gets those only if it has the right CLUSTER_ACTION too.
 
-// peer is the kind of process at the other end of a connection. A pending request of one kind may need the later kinds.
+// peer is the kind of process at the other end of a connection. The order matters: a request of one kind may have to wait for
+// requests of the later kinds.
 type peer int32
 
 const (
@@ -43,7 +44,7 @@ func peerOf(clientID []byte) peer {
 	return peerClient
 }
 
-// notePeer learns the kind of peer from the first request that has a client id, or is no part of a login.
+// notePeer sets the kind of peer from the first request. It skips login requests without a client id.
 func (c *conn) notePeer(h *wire.Header) error {
 	if c.peer() != peerUnknown {
 		return nil
@@ -64,18 +65,23 @@ func isOfLogin(h *wire.Header) bool {
 	return h.Key == kmsg.ApiVersions.Int16() || saslAPIs[kmsg.Key(h.Key)] != nil
 }
 
-// mayBeBroker reports whether a sidecar's connection has a broker's client id, or logs in without one as a broker does.
+// mayBeBroker reports whether a connection to a sidecar looks like a broker's. It does if it has a broker's client id, or if it
+// uses SASL and has sent no client id yet.
 func (c *conn) mayBeBroker() bool {
 	return c.srv.o.Layout != nil && (c.peer() > peerClient || c.peer() == peerUnknown && c.session != nil)
 }
 
-// checkIsBroker reports whether the connection may use the brokers' resources. Only the reader may call it.
+// checkIsBroker reports whether the connection may use the brokers' resources. It may ask the broker, so only the connection's
+// reader may call it.
 func (c *conn) checkIsBroker() (bool, error) {
 	if c.isProvenBroker.Load() || !c.mayBeBroker() || c.isStranger() {
 		return c.isProvenBroker.Load(), nil
 	}
 	isBroker, err := c.mayActAsBroker()
 	c.isProvenBroker.Store(isBroker)
+	if isBroker && c.broker != nil {
+		c.broker.MoveBuffer(c.receiveBuffers())
+	}
 	return isBroker, err
 }
 
@@ -93,14 +99,14 @@ func (c *conn) reserveMemory(elements int) (release func(), err error) {
 // receiveBuffers returns the budget for this connection's socket to the broker. Brokers have their own, so that clients cannot
 // slow down the replication.
 func (c *conn) receiveBuffers() *recvbuf.Budget {
-	if c.mayBeBroker() {
+	if c.isProvenBroker.Load() {
 		return c.srv.brokersBuffers
 	}
 	return c.srv.buffers
 }
 
-// takeSpare admits a connection beyond the limits for clients, because it may be a broker's. If all spare places are taken, the
-// oldest connection that has not proven to be a broker's is closed. REQUIRES mu.
+// takeSpare admits a connection beyond the limits for clients, because it may come from a broker. If no spare place is free,
+// takeSpare closes the oldest spare connection that is not a proven broker. REQUIRES mu.
 func (s *Server) takeSpare(c *conn) bool {
 	if is := c.port.listener.IsForReplication; is == nil || !is() {
 		return false
@@ -118,7 +124,8 @@ func (s *Server) takeSpare(c *conn) bool {
 	return true
 }
 
-// moveToSpare gives a spare place to a broker that has got the last socket for clients, and needs a second one.
+// moveToSpare gives a spare place to a connection that may come from a broker. It is called if the connection needs a socket to
+// kcoord's own broker, and the clients' sockets are used up.
 func (c *conn) moveToSpare() bool {
 	s := c.srv
 	s.mu.Lock()
@@ -130,7 +137,8 @@ func (c *conn) moveToSpare() bool {
 	return true
 }
 
-// checkSpare returns errLimit if a connection has a spare place, but is not a broker's. It allows the requests of a login.
+// checkSpare returns errLimit if a client has taken a spare place. It allows login requests, because kcoord can recognize a broker
+// only after the login.
 func (c *conn) checkSpare(h *wire.Header) error {
 	if !c.isSpare || c.isProvenBroker.Load() {
 		return nil
@@ -144,8 +152,8 @@ func (c *conn) checkSpare(h *wire.Header) error {
 	return errLimit
 }
 
-// drainInOrder drains the connections of one kind of peer after the other, and stops waiting when stop is closed. A Produce with
-// acks=all is answered only while the followers can fetch, and while the broker can verify its transaction.
+// drainInOrder drains the clients first, then the brokers, and then the followers. The reason is that a Produce with acks=all needs
+// the followers to fetch, and may need a broker to verify its transaction. drainInOrder stops waiting when stop is closed.
 func (s *Server) drainInOrder(stop <-chan struct{}) {
 	var byPeer [peerReplica + 1][]*conn
 	for _, c := range s.connections() {

@@ -171,6 +171,20 @@ func TestClientsCannotUseUpTheBrokersMemory(t *testing.T) {
 	}
 }
 
+func TestClientsCannotUseUpTheBrokersReceiveBuffers(t *testing.T) {
+	for _, isBroker := range []bool{true, false} {
+		s := newTestServer(t, replyOK, asSidecar)
+		c := s.onReplication(accesstest.Allowing(func(string) bool { return isBroker }))
+		c.sendAs(fetcherID, 12, &kmsg.FetchRequest{ReplicaID: 2})
+		if _, _, err := c.raw(); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.srv.connections()[0].receiveBuffers() == s.srv.brokersBuffers; got != isBroker {
+			t.Errorf("the sender has CLUSTER_ACTION: %t; it uses the brokers' budget: %t", isBroker, got)
+		}
+	}
+}
+
 func TestReplicationNeedsNoLeader(t *testing.T) {
 	s, _ := newFollowingServer(t)
 	c, b := s.client(), s.forwardTo()

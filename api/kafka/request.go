@@ -40,6 +40,9 @@ func (c *conn) request(n int) (err error) {
 	if err := c.checkHost(a, &h, n); err != nil {
 		return err
 	}
+	if key == kmsg.Fetch && c.peer() == peerReplica {
+		_, _ = c.checkIsBroker() // gives a follower the brokers' receive buffers; after an error, it can still use those of the clients
+	}
 	switch {
 	case a == nil:
 		return c.forwardOpaque(c.srv.table[unknownKey], &h, n)

@@ -149,6 +149,9 @@ func (b *BrokerConn) Close() {
 	b.buffer.Release()
 }
 
+// MoveBuffer makes the socket's receive buffer count against another budget.
+func (b *BrokerConn) MoveBuffer(to *recvbuf.Budget) { b.buffer.MoveTo(to) }
+
 // Wait waits until ReadResponses has returned, and releases the read buffer.
 func (b *BrokerConn) Wait() {
 	<-b.stopped

@@ -49,12 +49,13 @@ type options interface {
 	shrink(size int64)
 }
 
-// Buffer is the receive buffer of one socket. Only one goroutine at a time may call NoteRead. Any goroutine may call Release.
+// Buffer is the receive buffer of one socket. Only one goroutine at a time may call NoteRead. Any goroutine may call MoveTo
+// and Release.
 type Buffer struct {
-	budget    *Budget
 	unchecked int // bytes read since the last look
 
 	mu       sync.Mutex
+	budget   *Budget
 	socket   options // nil after Release, and if the buffer cannot be controlled
 	taken    int64   // from the budget
 	isFrozen bool
@@ -95,6 +96,15 @@ func (b *Buffer) account(size int64) (unused int64) {
 		return b.budget.unused.Load() // the usual case does not write to memory that all connections share
 	}
 	return b.budget.unused.Add(before - b.taken)
+}
+
+// MoveTo makes the buffer count against another budget.
+func (b *Buffer) MoveTo(budget *Budget) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.budget.unused.Add(b.taken)
+	b.budget = budget
+	b.budget.unused.Add(-b.taken)
 }
 
 // Release returns the buffer's memory to the budget. Call it when the socket is closed.

@@ -103,3 +103,18 @@ func TestBufferGrowsAgainWhenOthersClose(t *testing.T) {
 		t.Errorf("the buffer has %d bytes, want %d", s.bytes, s.needed)
 	}
 }
+
+func TestMoveTo(t *testing.T) {
+	const limit = 128 * mib
+	from, to := NewBudget(limit), NewBudget(limit)
+	s := newFakeSocket(from, Base+mib, false)
+	s.read(5)
+	s.MoveTo(to)
+	if from.unused.Load() != limit || to.unused.Load() != limit-mib {
+		t.Errorf("the budgets have %d and %d unused bytes", from.unused.Load(), to.unused.Load())
+	}
+	s.Release()
+	if to.unused.Load() != limit {
+		t.Errorf("%d bytes are unused after the release", to.unused.Load())
+	}
+}
