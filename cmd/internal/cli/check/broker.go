@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -35,11 +36,7 @@ func (c *checker) settings(ctx context.Context) {
 		return
 	}
 	values := valuesOf(of)
-	for _, e := range of.Configs {
-		if e.Key == "allow.everyone.if.no.acl.found" { // Kafka may hide the value of this plugin setting, so assume that it is on unless the value is "false"
-			c.mayAllowEveryone = e.MaybeValue() != "false"
-		}
-	}
+	c.mayAllowEveryone = slices.ContainsFunc(of.Configs, func(e kadm.Config) bool { return mayBeAllowEveryone(e.Key, e.Value) })
 	if c.config.TakesPort {
 		c.takenPorts(ctx)
 		c.replicaLag(values)

@@ -54,8 +54,14 @@ func RuleOutLockOut(b access.Broker, brokers []kmsg.MetadataResponseBroker) erro
 	return lockOut
 }
 
-// mayAllowEveryone reports whether allowEveryone may be true. Kafka lists the authorizer's settings, but hides their values. It
-// asks about all brokers, because b leads to one of them, which describes only itself.
+// mayBeAllowEveryone reports whether a broker's setting may be allowEveryone=true. Kafka lists the authorizer's settings, but may hide their
+// values.
+func mayBeAllowEveryone(key string, value *string) bool {
+	return key == allowEveryone && (value == nil || *value != "false")
+}
+
+// mayAllowEveryone reports whether allowEveryone may be true. It asks about all brokers, because b leads to one of them, which
+// describes only itself.
 func mayAllowEveryone(b access.Broker, brokers []kmsg.MetadataResponseBroker) bool {
 	req := &kmsg.DescribeConfigsRequest{Version: 1}
 	for _, broker := range brokers {
@@ -64,7 +70,7 @@ func mayAllowEveryone(b access.Broker, brokers []kmsg.MetadataResponseBroker) bo
 	resp, err := b.Ask(req)
 	return err != nil || !slices.ContainsFunc(resp.(*kmsg.DescribeConfigsResponse).Resources, func(r kmsg.DescribeConfigsResponseResource) bool {
 		return r.ErrorCode == 0 && len(r.Configs) > 0 && !slices.ContainsFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Name == allowEveryone && (c.Value == nil || *c.Value != "false")
+			return mayBeAllowEveryone(c.Name, c.Value)
 		})
 	})
 }

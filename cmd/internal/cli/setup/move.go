@@ -64,9 +64,9 @@ func (p *Plan) planMove(context.Context) error {
 
 // listenerKeys are the settings that decide which ports kcoord takes, and which protocols it speaks there. If the broker started with
 // other values, kcoord could admit clients without the login that the broker demands.
-var listenerKeys = []string{
-	listenersKey, advertisedKey, protocolsKey, "inter.broker.listener.name", "security.inter.broker.protocol", "controller.listener.names", "control.plane.listener.name",
-}
+var listenerKeys = slices.Concat(config.ListenerKeys, []string{
+	"inter.broker.listener.name", "security.inter.broker.protocol", "controller.listener.names", "control.plane.listener.name",
+})
 
 func listenersIn(file *config.PropertiesFile) map[string]string {
 	values := map[string]string{}
