@@ -185,8 +185,9 @@ func (f Facts) verifier() (broker int32, exists bool) {
 	return -1, false
 }
 
-// BypassedVerification returns a live broker that verifies transactions, and a broker that would answer it in place of its sidecar.
-// Unlike CheckVerification, it reports only what is certain, so a restart or a missing answer does not count.
+// BypassedVerification reports whether a verification can bypass kcoord. It returns two live brokers: verifier verifies
+// transactions, and bypassed answers such requests itself although it has a sidecar. Unlike CheckVerification, it ignores brokers
+// that are restarting or have not answered.
 func (f Facts) BypassedVerification() (verifier, bypassed int32, exists bool) {
 	verifier, exists = f.verifier()
 	asked := f.Replicas[TransactionsTopic]
