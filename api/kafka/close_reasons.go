@@ -57,6 +57,7 @@ var closeReasons = []closeReason{
 	{err: errWake, label: "wake", level: zerolog.DebugLevel, isRetriable: true},
 
 	{err: access.ErrAuthentication, label: "authentication", level: zerolog.WarnLevel},
+	{err: errNotAdmitted, label: "authentication", level: zerolog.DebugLevel, isRetriable: true}, // the server logs the cause once
 	{err: access.ErrExpired, label: "expired", level: zerolog.WarnLevel},
 	{err: access.ErrUndecided, label: "upstream", level: zerolog.WarnLevel},
 	{err: hostacl.ErrRefused, label: "host_acl", level: zerolog.WarnLevel},

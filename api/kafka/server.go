@@ -342,6 +342,18 @@ func (s *Server) sweep() {
 	}
 }
 
+// errNotAdmitted is the reason for closing the connections of a listener that may be more open than its broker's.
+var errNotAdmitted = errors.New("the broker's settings may refuse this client")
+
+// Disconnect closes the connections that a listener has accepted.
+func (s *Server) Disconnect(l *Listener) {
+	for _, c := range s.connections() {
+		if c.origin == nil && c.port.listener == l {
+			c.close(errNotAdmitted)
+		}
+	}
+}
+
 func (s *Server) connections() []*conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

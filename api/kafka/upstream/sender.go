@@ -26,7 +26,8 @@ const (
 // sender implements cluster.Sender. It opens a connection only if all others to the broker are busy.
 type sender struct {
 	b     *Broker
-	addrs *Markers // knows how to reach each broker
+	addrs *Markers                    // knows how to reach each broker
+	await func(context.Context) error // see link.await
 
 	mu     sync.Mutex
 	pools  map[int32]*pool
@@ -47,8 +48,15 @@ func (p *pool) busyWith(req kmsg.Request) chan struct{} {
 
 // Sender returns a sender of requests with kcoord's account, and the function that closes its connections.
 func (b *Broker) Sender() (_ cluster.Sender, closeAll func()) {
-	s := &sender{b: b, addrs: b.Markers(), pools: map[int32]*pool{}}
+	s := &sender{b: b, addrs: b.Markers(), await: b.awaitCluster, pools: map[int32]*pool{}}
 	return s, s.close
+}
+
+// OwnBroker is like Sender, but reaches only the broker behind a sidecar. It also works before that broker knows its cluster's
+// brokers.
+func (b *Broker) OwnBroker() (_ kmsg.Requestor, closeAll func()) {
+	s := &sender{b: b, addrs: b.Markers(), await: b.awaitClusterID, pools: map[int32]*pool{}}
+	return cluster.Broker(s, cluster.AnyBroker), s.close
 }
 
 func (s *sender) Send(ctx context.Context, node int32, req kmsg.Request) (resp kmsg.Response, err error) {
@@ -165,8 +173,8 @@ func (s *sender) newLink(node int32) *link {
 	l := s.b.link()
 	if node != cluster.AnyBroker {
 		l = s.b.expecting(node, s.b.newLink(func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, node) }))
-		l.await = s.b.awaitCluster
 	}
+	l.await = s.await
 	l.timeout = markerTimeout // a long timeout, because writes wait for replicas; callers can set shorter deadlines
 	l.denials = nil           // do not log denied rights here: the sender's callers log them
 	if !s.b.o.HasNoClients {  // kcoord watch keeps the default client id: it belongs to no quorum, so sidecars should treat it as an ordinary client

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
@@ -40,6 +41,14 @@ func (b OwnBroker) get(key string) string {
 		}
 	}
 	return strings.TrimSpace(b.File.Values[key])
+}
+
+// BrokerID returns the id that kcoord's settings or the broker's file give to the broker, or -1.
+func (c Config) BrokerID(f BrokersFile) int32 {
+	if id, err := strconv.ParseInt(strings.TrimSpace(f.Values["broker.id"]), 10, 32); err == nil && c.NodeID < 0 {
+		return int32(id)
+	}
+	return int32(c.NodeID)
 }
 
 // entry returns a listener's part of a list such as "A:SSL,B:PLAINTEXT".
@@ -96,7 +105,35 @@ func (c Config) RunningTLS(l Listener, b OwnBroker) ssl.Settings {
 	if value, ok := b.Running.Get(truststoreKey); ok && c.setting(l.Prefix()+truststoreKey).written == Reference(truststoreKey) {
 		s.TruststoreLocation = value
 	}
+	if b.seesCertificates(l) && reference.MatchString(c.setting(l.Prefix()+clientAuthKey).written) {
+		// A broker applies a value from kafka-configs only at its next start, so either value may be in effect.
+		atStart := OwnBroker{File: b.File, Running: brokersettings.Running{Static: b.Running.Static}}
+		s.ClientAuth = clientAuths[max(atStart.strictness(l), b.strictness(l))]
+	}
 	return s
+}
+
+// clientAuths lists the values of ssl.client.auth by strictness.
+var clientAuths = []string{ssl.ClientAuthNone, ssl.ClientAuthRequested, ssl.ClientAuthRequired}
+
+func strictnessOf(clientAuth string) int {
+	return max(0, slices.Index(clientAuths, strings.ToLower(clientAuth)))
+}
+
+// strictness returns the index in clientAuths of the broker's ssl.client.auth for the listener behind l.
+func (b OwnBroker) strictness(l Listener) int {
+	auth := b.get(b.Prefix(l) + clientAuthKey)
+	if l.Protocol == SSL { // only an SSL listener falls back to the general key; a SASL_SSL listener does not (KIP-684)
+		auth = cmp.Or(auth, b.get(clientAuthKey))
+	}
+	return strictnessOf(auth)
+}
+
+// seesCertificates reports whether the broker has shown its ssl.client.auth, and gets a certificate for each client of l that has
+// one. Only then must both have the same value. Otherwise kcoord may be stricter, because it checks certificates on its own.
+func (b OwnBroker) seesCertificates(l Listener) bool {
+	_, isShown := b.Running.Get(clientAuthKey)
+	return isShown && l.Upstream.Protocol.HasTLS() && l.Upstream.Issuer.HasKeystore()
 }
 
 // FollowLimits returns a copy of c with the running broker's limits for each address. It leaves out the broker's entries for
@@ -135,9 +172,6 @@ func (l Listener) isUpstreamHost(override string) bool {
 	return host == loopback || host == "localhost"
 }
 
-// clientAuths is sorted by strictness.
-var clientAuths = []string{ssl.ClientAuthNone, ssl.ClientAuthRequested, ssl.ClientAuthRequired}
-
 // MoreOpenError means that kcoord's port would admit clients whom the broker refuses.
 type MoreOpenError struct{ error }
 
@@ -163,18 +197,10 @@ func (b OwnBroker) CompareTLS(l Listener, hasMoved bool) error {
 	if !l.Protocol.HasTLS() {
 		return nil
 	}
-	prefix, auth := b.Prefix(l), b.get(b.Prefix(l)+clientAuthKey)
-	if l.Protocol == SSL { // only an SSL listener falls back to the general key; a SASL_SSL listener does not (KIP-684)
-		auth = cmp.Or(auth, b.get(clientAuthKey))
+	if err := b.compareClientAuth(l); err != nil {
+		return err
 	}
-	if auth = strings.ToLower(auth); slices.Index(clientAuths, auth) > max(0, slices.Index(clientAuths, l.SSL.ClientAuth)) {
-		err := fmt.Errorf("the broker has %s=%s for listener %s, but kcoord does not: remove that setting, or set up mutual TLS in kcoord and restart it",
-			clientAuthKey, auth, b.nameOf(l))
-		if auth == ssl.ClientAuthRequested && l.Upstream.Protocol.HasTLS() { // the broker still sees these clients as anonymous
-			return err
-		}
-		return MoreOpenError{err}
-	}
+	prefix := b.Prefix(l)
 	for _, key := range unfollowedKeys {
 		for _, key := range []string{prefix + key, key} {
 			if b.Running.IsDynamic(key) {
@@ -186,6 +212,22 @@ func (b OwnBroker) CompareTLS(l Listener, hasMoved bool) error {
 		return nil
 	}
 	return b.compareTrust(l, hasMoved)
+}
+
+func (b OwnBroker) compareClientAuth(l Listener) error {
+	brokers, own := b.strictness(l), strictnessOf(l.SSL.ClientAuth)
+	if brokers == own || brokers < own && !b.seesCertificates(l) {
+		return nil
+	}
+	advice := "remove that setting, or set up mutual TLS in kcoord and restart it"
+	if b.seesCertificates(l) && l.SSL.HasTruststore() {
+		advice = "change it in server.properties, not with kafka-configs, and restart the broker. If kcoord.yaml has another value, correct it, and restart kcoord"
+	}
+	err := fmt.Errorf("the broker has %s=%s for listener %s, but kcoord has %s: %s", clientAuthKey, clientAuths[brokers], b.nameOf(l), clientAuths[own], advice)
+	if brokers < own || clientAuths[brokers] == ssl.ClientAuthRequested && l.Upstream.Protocol.HasTLS() { // in the second case, the broker sees all clients as anonymous
+		return err
+	}
+	return MoreOpenError{err}
 }
 
 // compareTrust fails if a trust store from kafka-configs or --override replaces the one that holds kcoord's issuer.

@@ -84,7 +84,10 @@ func TestCompareWithOwnBroker(t *testing.T) {
 		{yaml: mutual + " ssl.client.auth=requested", static: ofClient + "ssl.client.auth=REQUIRED", isMoreOpen: true, want: "ssl.client.auth=required"},
 		{yaml: sasl, static: ofClient + "ssl.client.auth=required", isMoreOpen: true, want: "ssl.client.auth=required"},
 		{yaml: sasl, static: "ssl.client.auth=required"},
-		{yaml: mutual, static: "ssl.client.auth=required"},
+		{yaml: mutual},
+		{yaml: mutual, static: "ssl.client.auth=requested", want: "but kcoord has required"},
+		{yaml: mutual, dynamic: "ssl.client.auth=none", want: "not with kafka-configs"},
+		{yaml: sasl + " " + ofClient + "ssl.client.auth=required"}, // only kcoord checks the certificates
 		{yaml: "listener.security.protocol.map=CLIENT:PLAINTEXT", static: "ssl.client.auth=required"},
 		{file: ofClient + "ssl.client.auth=required"}, // the broker has not restarted with this file
 		{static: "listeners=OUTSIDE://127.0.0.1:19093 listener.name.outside.ssl.client.auth=required", isMoreOpen: true, want: "listener OUTSIDE"},
@@ -117,6 +120,9 @@ func TestCompareWithOwnBroker(t *testing.T) {
 		{file: perIPKey + "=40", static: perIPKey + "=40", isUnmoved: true},
 		{file: perIPKey + "=40", static: perIPKey + "=40" + exempt, dynamic: overridesKey + "=10.0.0.1:5", want: "only 40 connections"},
 	} {
+		if c.yaml == mutual {
+			c.static = "ssl.client.auth=required " + c.static
+		}
 		settings, file := sidecarWith(t, c.file, c.yaml)
 		err := OwnBroker{file, runningWith(c.static, c.dynamic)}.Compare(settings.Listeners[0], !c.isUnmoved)
 		_, isMoreOpen := errors.AsType[MoreOpenError](err)
@@ -140,6 +146,24 @@ func TestRunningTLS(t *testing.T) {
 		settings, file := sidecarWith(t, "", c.yaml)
 		s := settings.RunningTLS(settings.Listeners[0], OwnBroker{file, runningWith(c.static, c.dynamic)})
 		if got := strings.TrimSpace(s.KeystoreLocation + " " + s.TruststoreLocation + " " + s.CipherSuites); got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}
+
+func TestRunningClientAuth(t *testing.T) {
+	const hop = "upstream.security.protocol=SSL upstream.issuer.ssl.keystore.location=/issuer.pem "
+	follows := hop + ofClient + clientAuthKey + "=" + Reference(ofClient+clientAuthKey)
+	for _, c := range []struct{ yaml, static, dynamic, want string }{
+		{yaml: follows, static: "ssl.client.auth=REQUIRED", want: "required"},
+		{yaml: follows, static: "ssl.client.auth=required " + ofClient + "ssl.client.auth=requested", want: "requested"},
+		{yaml: follows, want: "none"},
+		{yaml: follows, static: "ssl.client.auth=required", dynamic: "ssl.client.auth=none", want: "required"},
+		{yaml: follows, dynamic: "ssl.client.auth=required", want: "required"},
+		{yaml: hop + "ssl.client.auth=required", want: "required"},
+	} {
+		settings, file := sidecarWith(t, "ssl.client.auth=requested", c.yaml)
+		if got := settings.RunningTLS(settings.Listeners[0], OwnBroker{file, runningWith(c.static, c.dynamic)}).ClientAuth; got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
 	"github.com/kcoord/kcoord/internal/wait"
 )
@@ -19,9 +18,8 @@ const (
 	// settingsMaxAge is how long a sidecar reuses the settings of its broker.
 	settingsMaxAge = 10 * time.Second
 	// deniedMaxAge replaces settingsMaxAge after a denial, because brokers log each one.
-	deniedMaxAge = time.Minute
-	// settingsPatience limits the wait for the settings of a broker. A port must open without them too: with ZooKeeper, a broker
-	// learns of its cluster only through the port for replication.
+	deniedMaxAge = 30 * time.Second
+	// settingsPatience limits each wait for the settings of a broker.
 	settingsPatience = 3 * time.Second
 	// applyTime is how long after its response a broker may take to apply a change.
 	applyTime = 5 * time.Second
@@ -39,16 +37,22 @@ type ownBroker struct {
 
 // openOwnBroker connects s.ownBroker, and returns the guard of the brokers' settings.
 func (s *server) openOwnBroker() settingsGuard {
-	sender, disconnect := s.upstream.Sender()
-	s.onClose(func(context.Context) error { disconnect(); return nil })
+	own, disconnectOwn := s.upstream.OwnBroker()
+	others, disconnectOthers := s.upstream.Sender()
+	s.onClose(func(context.Context) error { disconnectOwn(); disconnectOthers(); return nil })
+	file, _ := s.config.ReadBrokersFile() // clearPort reports a file that cannot be read
+	configured := s.config.BrokerID(file)
 	s.ownBroker.read = func(ctx context.Context) (brokersettings.Running, error) {
-		c, isKnown := s.upstream.Cluster()
-		if !isKnown || c.NodeID < 0 {
+		id := configured // with ZooKeeper, a starting broker shows its id only after the controller has reached it through this sidecar
+		if c, isKnown := s.upstream.Cluster(); isKnown && c.NodeID >= 0 {
+			id = c.NodeID
+		}
+		if id < 0 {
 			return brokersettings.Running{}, errors.New("the broker has not identified itself yet")
 		}
-		return brokersettings.ReadRunning(ctx, cluster.Broker(sender, c.NodeID), c.NodeID)
+		return brokersettings.ReadRunning(ctx, own, id)
 	}
-	return settingsGuard{s, sender}
+	return settingsGuard{s, others}
 }
 
 // brokerAnswer is the latest answer of a broker.
@@ -104,7 +108,7 @@ func (b *ownBroker) awaitStart(ctx context.Context, startedAt time.Time) {
 func (b *ownBroker) refresh(ctx context.Context, startedAt time.Time) {
 	maxAge := settingsMaxAge
 	switch a, altered := b.answer(), b.alteredAt.Load(); {
-	case a.isDenied:
+	case a.isDenied && a.askedAt.After(startedAt):
 		maxAge = deniedMaxAge
 	case a.askedAt.Before(startedAt), altered != nil && time.Since(*altered) < applyTime:
 		maxAge = inspectInterval / 2
@@ -112,11 +116,12 @@ func (b *ownBroker) refresh(ctx context.Context, startedAt time.Time) {
 	_ = b.ask(ctx, time.Now().Add(-maxAge)) // the status reports a broker that does not answer
 }
 
-// since returns the settings of a broker that has started at the given time. Of older settings, only the dynamic ones last.
-func (b *ownBroker) since(startedAt time.Time) brokersettings.Running {
+// since returns the answer of a broker that has started at the given time. Of an older answer, only the dynamic settings last.
+func (b *ownBroker) since(startedAt time.Time) brokerAnswer {
 	a := b.answer()
 	if a.readAt.Before(startedAt) {
 		a.Static = nil
 	}
-	return a.Running
+	a.isDenied = a.isDenied && a.askedAt.After(startedAt)
+	return a
 }

@@ -31,6 +31,8 @@ type fakeSettings struct {
 	static, dynamic map[string]string
 	deniesChanges   bool
 	deniesReading   bool
+	failsReading    bool
+	listsNoBrokers  bool
 }
 
 func (f *fakeSettings) edit(change func()) {
@@ -51,12 +53,21 @@ func (f *fakeSettings) serve(broker *kfake.Cluster) {
 		})
 	}
 	codeIf := func(isDenied bool) int16 { return map[bool]int16{true: kerr.ClusterAuthorizationFailed.Code}[isDenied] }
+	control(kmsg.Metadata, func(kmsg.Request) kmsg.Response {
+		if !f.listsNoBrokers {
+			return nil
+		}
+		return &kmsg.MetadataResponse{ClusterID: new("one"), ControllerID: -1}
+	})
 	control(kmsg.DescribeConfigs, func(r kmsg.Request) kmsg.Response {
 		req := r.(*kmsg.DescribeConfigsRequest)
 		if !req.IncludeSynonyms {
 			return nil
 		}
 		all := kmsg.DescribeConfigsResponseResource{ResourceName: req.Resources[0].ResourceName, ErrorCode: codeIf(f.deniesReading)}
+		if f.failsReading {
+			all.ErrorCode = kerr.UnknownServerError.Code
+		}
 		for source, values := range map[kmsg.ConfigSource]map[string]string{kmsg.ConfigSourceStaticBrokerConfig: f.static, kmsg.ConfigSourceDynamicBrokerConfig: f.dynamic} {
 			for key, value := range values {
 				all.Configs = append(all.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: key, Value: &value, Source: source})
@@ -99,12 +110,12 @@ type movedMachine struct {
 
 // newMovedMachine starts a broker and its sidecar. The parameter more returns further lines for the broker's file, and further
 // settings for the sidecar.
-func newMovedMachine(t *testing.T, more func(machine) (lines, settings string)) *movedMachine {
+func newMovedMachine(t *testing.T, more func(*movedMachine) (lines, settings string)) *movedMachine {
 	m, folder := &movedMachine{machine: newMachine(t), t: t}, t.TempDir()
 	m.fakeSettings = &fakeSettings{static: map[string]string{}, dynamic: map[string]string{}}
 	lines, settings := "", ""
 	if more != nil {
-		lines, settings = more(m.machine)
+		lines, settings = more(m)
 	}
 	lines = "ssl.keystore.location=" + m.certificate.Keystore + "\n" + lines
 	for _, line := range strings.Fields(lines) {
@@ -217,7 +228,7 @@ func TestRenewalWithKafkaConfigs(t *testing.T) {
 func TestReloadOfTheTrustStore(t *testing.T) {
 	t.Parallel()
 	const key = "listener.name.ssl.ssl.truststore.location"
-	m := newMovedMachine(t, func(m machine) (string, string) {
+	m := newMovedMachine(t, func(m *movedMachine) (string, string) {
 		return key + "=/copy.pem", "ssl.client.auth=requested ssl.truststore.location=" + m.ca.Truststore
 	})
 	m.expectRefused("0", key+"=/other.pem", "put the clients' authorities into "+m.ca.Truststore)
@@ -271,19 +282,89 @@ func TestSettingsFromTheCommandLine(t *testing.T) {
 	for key, value := range map[string]string{"ssl.client.auth": "required", "listener.security.protocol.map": "SSL:SASL_PLAINTEXT"} {
 		restartWith(key, value)
 		expectFailure(t, m.node, "/readyz", strings.TrimPrefix(value, "SSL:"))
-		eventually(t, func() error {
-			nc, err := net.Dial("tcp", m.public())
-			if err == nil {
-				nc.Close()
-			}
-			return expect("the port is open", err == nil, false)
-		})
+		m.expectClosedPort()
 	}
+}
+
+func (m *movedMachine) expectClosedPort() {
+	m.t.Helper()
+	eventually(m.t, func() error {
+		nc, err := net.Dial("tcp", m.public())
+		if err == nil {
+			nc.Close()
+		}
+		return expect("the port is open", err == nil, false)
+	})
+}
+
+func TestPortWaitsForTheBrokersSettings(t *testing.T) {
+	t.Parallel()
+	m := newMovedMachine(t, nil)
+	m.expectCertificate(m.certificate)
+	m.edit(func() { m.failsReading = true })
+	m.restartBroker()
+	expectFailure(t, m.node, "/readyz", "stays closed until the broker shows its settings")
+	m.expectClosedPort()
+
+	m.edit(func() { m.failsReading, m.deniesReading = false, true })
+	expectFailure(t, m.node, "/readyz", "grant DescribeConfigs on the cluster")
+	m.expectClosedPort()
+
+	m.edit(func() { m.deniesReading = false })
+	m.restartBroker()
+	m.expectCertificate(m.certificate)
+}
+
+func TestReplicationNeedsNoSettings(t *testing.T) {
+	t.Parallel()
+	m := newMovedMachine(t, func(*movedMachine) (string, string) { return "inter.broker.listener.name=SSL", "" })
+	m.edit(func() { m.deniesReading = true })
+	m.restartBroker()
+	m.expectCertificate(m.certificate)
+}
+
+func TestStricterBrokerEndsOpenConnections(t *testing.T) {
+	t.Parallel()
+	m := newMovedMachine(t, nil)
+	var idle net.Conn // it has no connection to the broker, so it outlasts the restart
+	eventually(t, func() (err error) {
+		idle, err = tls.Dial("tcp", m.public(), &tls.Config{InsecureSkipVerify: true})
+		return err
+	})
+	defer idle.Close()
+	m.edit(func() { m.static["ssl.client.auth"] = "required" })
+	m.restartBroker()
+	eventually(t, func() error {
+		_ = idle.SetReadDeadline(time.Now().Add(time.Second)) // it fails only on a closed connection
+		_, err := idle.Read(make([]byte, 1))
+		return expect("the connection is open", errors.Is(err, os.ErrDeadlineExceeded), false)
+	})
+	expectFailure(t, m.node, "/readyz", "ssl.client.auth=required")
+}
+
+// A broker with ZooKeeper lists no brokers until the controller has reached it through its sidecar.
+func TestRenewedCertificateBeforeTheBrokerKnowsItsCluster(t *testing.T) {
+	t.Parallel()
+	var renewed ssltest.Certificate
+	m := newMovedMachine(t, func(m *movedMachine) (string, string) {
+		renewed = m.ca.Sign(t, &x509.Certificate{DNSNames: []string{"localhost"}})
+		m.listsNoBrokers, m.dynamic[keystoreOfListener] = true, renewed.Keystore
+		return "broker.id=0\ninter.broker.listener.name=SSL", ""
+	})
+	eventually(t, func() error {
+		nc, err := tls.Dial("tcp", m.public(), &tls.Config{InsecureSkipVerify: true})
+		if err != nil {
+			return err
+		}
+		defer nc.Close()
+		return expect("the certificate fits", nc.ConnectionState().PeerCertificates[0].Equal(renewed.Leaf), true)
+	})
 }
 
 func TestHiddenSettingsAllowOnlyReloads(t *testing.T) {
 	t.Parallel()
 	m := newMovedMachine(t, nil)
+	m.expectCertificate(m.certificate)
 	m.edit(func() { m.deniesReading = true })
 	m.expectRefused("0", keystoreOfListener+"="+m.ca.Sign(t, &x509.Certificate{DNSNames: []string{"localhost"}}).Keystore, "grant it DescribeConfigs")
 	m.expectAccepted("0", keystoreOfListener+"="+m.certificate.Keystore)

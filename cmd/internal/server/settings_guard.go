@@ -95,7 +95,7 @@ func admitFor(ctx context.Context, l *clientListener, f *following, answer broke
 	if l.TLS == nil || !slices.ContainsFunc(keys, isOwn) {
 		return nil
 	}
-	if err := b.CompareTLS(f.listener, true); err != nil {
+	if err := b.CompareTLS(f.listenerWith(f.inUse), true); err != nil {
 		return err
 	}
 	wanted := f.config.RunningTLS(f.listener, b)

@@ -181,6 +181,9 @@ func (s *server) clearPort(ctx context.Context, l *clientListener) error {
 		p.cleared.Store(&socket)
 	} else {
 		p.cleared.Store(nil)
+		if difference != nil { // some connections outlast the broker's restart, and others may predate the difference
+			s.kafka.Disconnect(&l.Listener)
+		}
 	}
 	return difference
 }
@@ -204,7 +207,11 @@ func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
 			difference = fmt.Errorf("listener %s cannot follow the broker's file, so it keeps its old settings: %w", l.Name, err)
 		}
 	}
-	b := config.OwnBroker{File: f.file, Running: s.ownBroker.since(p.startedAt)}
+	answer := s.ownBroker.since(p.startedAt)
+	if mayOpen, err := l.mayOpenWith(answer); !mayOpen {
+		return false, err
+	}
+	b := config.OwnBroker{File: f.file, Running: answer.Running}
 	mayOpen = true
 	if wanted := f.config.RunningTLS(f.listener, b); l.TLS != nil && wanted != f.inUse {
 		switch err := useToServe(l.TLS, wanted); {
@@ -218,7 +225,7 @@ func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
 		}
 	}
 	p.following.Store(&f)
-	other := b.Compare(f.listener, true)
+	other := b.Compare(f.listenerWith(f.inUse), true)
 	if _, ok := errors.AsType[config.MoreOpenError](other); ok {
 		return false, fmt.Errorf("the port of listener %s stays closed, because %w", l.Name, other)
 	}
@@ -230,6 +237,32 @@ func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
 		}
 	}
 	return mayOpen, cmp.Or(difference, other, p.checkNextStart(f))
+}
+
+// mayOpenWith reports whether kcoord knows enough about the running broker to open the listener's port. The broker's file does
+// not suffice, because --override and kafka-configs can demand a login or a client certificate. The error is nil while the broker
+// may still be starting.
+func (l *clientListener) mayOpenWith(a brokerAnswer) (bool, error) {
+	switch {
+	case a.Static != nil:
+	case l.IsForReplication(): // the controller may need this port to start the broker, which checks the TLS and the logins there itself
+	case a.isDenied && l.TLS == nil: // the broker has an authorizer, so it checks each client's login when kcoord asks about rights
+	case a.isDenied:
+		return false, fmt.Errorf("the port of listener %s stays closed, because kcoord cannot tell whether the broker demands client certificates: "+
+			"grant DescribeConfigs on the cluster to kcoord's account", l.Name)
+	case time.Since(l.shared.startedAt) < settingsMaxAge:
+		return false, nil
+	default:
+		return false, fmt.Errorf("the port of listener %s stays closed until the broker shows its settings: if the broker has started, run kcoord check", l.Name)
+	}
+	return true, nil
+}
+
+// listenerWith returns the listener with other TLS settings.
+func (f *following) listenerWith(settings ssl.Settings) config.Listener {
+	l := f.listener
+	l.SSL = settings
+	return l
 }
 
 // useFile takes the values of the broker's file for the listener with this index.

@@ -157,7 +157,7 @@ func TestPortFollowsTheBrokersFile(t *testing.T) {
 
 	write("kcoord.yaml", "half: [edited") // must not hide the next mistake
 	restartWith("ssl.client.auth=required\nssl.keystore.location=" + renewed.Keystore)
-	expectFailure(t, n, "/readyz", "the broker has ssl.client.auth=required for listener SSL, but kcoord does not")
+	expectFailure(t, n, "/readyz", "the broker has ssl.client.auth=required for listener SSL, but kcoord has none")
 	eventually(t, func() error {
 		nc, err := net.Dial("tcp", m.public())
 		if err == nil {

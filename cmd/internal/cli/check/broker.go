@@ -38,7 +38,6 @@ func (c *checker) settings(ctx context.Context) {
 	values := valuesOf(of)
 	c.mayAllowEveryone = slices.ContainsFunc(of.Configs, func(e kadm.Config) bool { return mayBeAllowEveryone(e.Key, e.Value) })
 	if c.config.TakesPort {
-		c.takenPorts(ctx)
 		c.replicaLag(values)
 	}
 	c.protocolVersion(values)

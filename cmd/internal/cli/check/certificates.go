@@ -22,42 +22,50 @@ const expiryNotice = 14 * 24 * time.Hour
 // certificatesPage says how to find the clients that Kafka admits and kcoord refuses.
 const certificatesPage = "https://github.com/kcoord/kcoord/blob/main/docs/operate/security.md#find-the-clients-that-kcoord-would-refuse"
 
-// keystores checks that the stores can be read, that their certificates are valid, and that each listener completes a handshake.
-func (c *checker) keystores(ctx context.Context) {
-	var seen []*x509.Certificate
-	open := func(settings ssl.Settings) *ssl.Stores {
-		if !settings.HasKeystore() {
-			return nil
-		}
-		stores, err := ssl.Open(settings)
-		if err != nil {
-			c.add(Fail, "%v.", c.config.Account.Spelling.Wrap(err))
-			return nil
-		}
-		for i, cert := range stores.Dated() {
-			if !slices.ContainsFunc(seen, cert.Equal) {
-				seen = append(seen, cert.Certificate)
-				c.validity(cert, i == 0)
-			}
-		}
-		return stores
-	}
-	open(c.config.AdminSSL)
-	open(c.config.Quorum.SSL)
+// keystores checks the key stores that are not a listener's.
+func (c *checker) keystores(context.Context) {
+	c.openKeystore(c.config.AdminSSL)
+	c.openKeystore(c.config.Quorum.SSL)
 	if c.config.Account.Protocol.HasTLS() {
-		open(c.config.Account.SSL)
+		c.openKeystore(c.config.Account.SSL)
 	}
 	for _, l := range c.config.Listeners {
+		if l.Upstream.Protocol.HasTLS() {
+			c.openKeystore(l.Upstream.SSL)
+			c.openKeystore(l.Upstream.Issuer)
+		}
+	}
+}
+
+// listenersTLS checks each listener's stores, and that it completes a handshake.
+func (c *checker) listenersTLS(ctx context.Context) {
+	for _, l := range c.config.Listeners {
 		if l.Protocol.HasTLS() {
-			if stores := open(l.SSL); stores != nil {
+			if stores := c.openKeystore(l.SSL); stores != nil {
 				c.handshake(ctx, l, stores)
 			}
 		}
-		if l.Upstream.Protocol.HasTLS() {
-			open(l.Upstream.SSL)
-			open(l.Upstream.Issuer)
+	}
+}
+
+// openKeystore checks that the stores can be read, and that their certificates are valid. It returns nil without a key store, or
+// if the stores cannot be read.
+func (c *checker) openKeystore(settings ssl.Settings) *ssl.Stores {
+	if !settings.HasKeystore() {
+		return nil
+	}
+	stores, err := ssl.Open(settings)
+	if err != nil {
+		c.add(Fail, "%v.", c.config.Account.Spelling.Wrap(err))
+		return nil
+	}
+	for i, cert := range stores.Dated() {
+		if !slices.ContainsFunc(c.certificates, cert.Equal) {
+			c.certificates = append(c.certificates, cert.Certificate)
+			c.validity(cert, i == 0)
 		}
 	}
+	return stores
 }
 
 // handshake tries a listener's settings in memory, so it also works while the broker still has the port.

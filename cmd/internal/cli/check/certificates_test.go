@@ -13,7 +13,7 @@ import (
 func checkKeystores(t *testing.T, settings ...string) []Finding {
 	t.Helper()
 	c := &checker{config: load(t, append(settings, "upstream=127.0.0.1:1")...)}
-	c.keystores(t.Context())
+	c.run(t.Context(), c.keystores, c.listenersTLS)
 	return c.found
 }
 

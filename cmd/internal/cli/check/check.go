@@ -7,6 +7,7 @@ package check
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -52,6 +53,8 @@ type checker struct {
 	cluster string // the id of the cluster that the data folder belongs to, or empty
 	found   []Finding
 	started time.Time
+
+	certificates []*x509.Certificate // those whose dates have been checked
 
 	isRunning bool // a kcoord responds on a planned listener
 	askKcoord AskKcoord
@@ -107,7 +110,12 @@ func All(ctx context.Context, planned config.Config, cluster string, status *adm
 		c.add(Warn, "%s.", warning)
 	}
 	c.run(ctx, c.keystores)
-	if !c.connect(ctx) {
+	isConnected := c.connect(ctx)
+	if isConnected && planned.TakesPort {
+		c.run(ctx, c.takenPorts)
+	}
+	c.run(ctx, c.listenersTLS)
+	if !isConnected {
 		return c.found
 	}
 	defer c.conn.Close()

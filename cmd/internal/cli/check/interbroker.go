@@ -211,7 +211,7 @@ func (c *checker) interBrokerSecurity(s *survey, l config.Listener, name string)
 	}
 	stores, err := ssl.Open(l.SSL)
 	if err != nil {
-		return // checker.keystores reports this error
+		return // checker.openKeystore reports this error
 	}
 	host, _, _ := net.SplitHostPort(advertisedBy(l))
 	if peer.settingOf(name, "ssl.endpoint.identification.algorithm") != "" && stores.Certificate().VerifyHostname(host) != nil {

@@ -2,20 +2,24 @@ package check
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
 // takenPorts checks that kcoord's listeners can replace those of the running broker, whose settings may differ from its file.
 func (c *checker) takenPorts(ctx context.Context) {
+	file, _ := c.config.ReadBrokersFile()          // the file was read a moment ago, with kcoord's settings
 	id, brokers := c.node, c.conn.Metadata.Brokers // c.node may be another broker, unless this one advertises the sidecar
-	if c.config.NodeID >= 0 {
-		id = int32(c.config.NodeID)
+	if configured := c.config.BrokerID(file); configured >= 0 {
+		id = configured
 	} else if i := slices.IndexFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return addressOf(b) == c.conn.Addr }); i >= 0 {
 		id = brokers[i].NodeID
 	}
@@ -23,25 +27,33 @@ func (c *checker) takenPorts(ctx context.Context) {
 		req.SetVersion(1) // the first version with the sources of the values
 		return c.conn.Ask(req)
 	})
-	running, err := brokersettings.ReadRunning(ctx, own, id)
-	if err != nil {
+	switch running, err := brokersettings.ReadRunning(ctx, own, id); {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		if slices.ContainsFunc(c.config.Listeners, func(l config.Listener) bool { return l.Protocol.HasTLS() }) { // c.settings warns in any case
+			c.add(Fail, "kcoord's account may not read the settings of broker %d, so kcoord opens no port with TLS to clients.", id)
+			c.addGrant("DescribeConfigs", onCluster)
+		}
+	case err != nil:
 		c.add(Fail, "kcoord cannot compare its listeners with those of broker %d: %s. Set node.id to the id of this machine's broker.", id, ShortError(err))
-		return
+	default:
+		c.compareWith(config.OwnBroker{File: file, Running: running})
 	}
-	file, _ := c.config.ReadBrokersFile() // the file was read a moment ago, with kcoord's settings
-	c.compareWith(ctx, config.OwnBroker{File: file, Running: running})
 }
 
 // compareWith reports the differences that kcoord cannot follow. The later checks see the settings that it does follow.
-func (c *checker) compareWith(ctx context.Context, b config.OwnBroker) {
+func (c *checker) compareWith(b config.OwnBroker) {
 	followed := slices.Clone(c.config.Listeners)
 	for i, l := range c.config.Listeners {
-		if err := b.Compare(l, !c.hasNotMoved(l)); err != nil {
+		followed[i].SSL = c.config.RunningTLS(l, b)
+		if err := b.Compare(followed[i], !c.hasNotMoved(l)); err != nil {
 			c.add(Fail, "kcoord's ports would not behave as the broker's: %v.", err)
 		}
-		followed[i].SSL = c.config.RunningTLS(l, b)
+		if l.Protocol.HasTLS() && l.SSL != followed[i].SSL {
+			if _, err := ssl.Open(l.SSL); err != nil { // the dates do not matter, because kcoord follows the broker before it opens the port
+				c.add(Fail, "kcoord needs the stores in the broker's file to start: %v.", err)
+			}
+		}
 	}
 	c.config = c.config.FollowLimits(b.Running)
 	c.config.Listeners = followed
-	c.keystores(ctx)
 }

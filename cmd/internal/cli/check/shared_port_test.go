@@ -2,12 +2,16 @@ package check
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
@@ -35,12 +39,34 @@ func TestSettingsFromTheCommandLine(t *testing.T) {
 	planned := load(t, "upstream=127.0.0.1:19093", "listeners=SSL://0.0.0.0:9093", "advertise=kafka1:9093", "sidecar.takes.port=true", "sidecar.broker.user=0",
 		"ssl.keystore.location="+store)
 	c := &checker{config: planned, unmoved: []string{"SSL"}}
-	c.compareWith(t.Context(), config.OwnBroker{Running: brokersettings.Running{
+	c.compareWith(config.OwnBroker{Running: brokersettings.Running{
 		Static:   map[string]string{"advertised.listeners": "SSL://public1:9093"},
 		OfBroker: map[string]string{"listener.name.ssl.ssl.keystore.location": "/missing.p12"},
 	}})
+	c.listenersTLS(t.Context())
 	expect(t, c.found, Fail, "advertises public1:9093")
 	expect(t, c.found, Fail, "/missing.p12")
+}
+
+func TestOnlyTheRenewedCertificateMustBeValid(t *testing.T) {
+	t.Parallel()
+	ca, broker := ssltest.NewCA(t, "ca"), startBroker(t)
+	expired := ca.Sign(t, &x509.Certificate{NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(-time.Hour)})
+	renewed := ca.Issue(t, "broker").Keystore
+	broker.ControlKey(kmsg.DescribeConfigs.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		resp := r.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{Configs: []kmsg.DescribeConfigsResponseResourceConfig{
+			{Name: "listener.name.ssl.ssl.keystore.location", Value: &renewed, Source: kmsg.ConfigSourceDynamicBrokerConfig},
+		}}}
+		return resp, nil, r.(*kmsg.DescribeConfigsRequest).IncludeSynonyms
+	})
+	planned := load(t, "upstream="+broker.ListenAddrs()[0], "listeners=SSL://"+freeport.Address(), "sidecar.takes.port=true",
+		fmt.Sprint("sidecar.broker.user=", os.Geteuid()), "ssl.keystore.location="+expired.Keystore)
+	found := All(t.Context(), planned, "", nil, nil)
+	expect(t, found, Warn, "The certificate in ssl.keystore (CN=broker) expires on")
+	if i := slices.IndexFunc(found, func(f Finding) bool { return strings.Contains(f.Text, "expired") }); i >= 0 {
+		t.Error(found[i])
+	}
 }
 
 func TestListenerThatAdmitsOnlyBrokers(t *testing.T) {

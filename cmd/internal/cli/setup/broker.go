@@ -300,9 +300,9 @@ func (b *broker) readTLS(l *listener) {
 	b.readStore(l, certificatePage, "ssl.keystore.location", "ssl.keystore.certificate.chain",
 		"ssl.keystore.key", "ssl.keystore.password", "ssl.key.password", "ssl.enabled.protocols", "ssl.cipher.suites")
 
-	auth := b.getFor(*l, "ssl.client.auth")
+	auth := b.getFor(*l, clientAuthKey)
 	if l.protocol == config.SASLSSL { // a SASL_SSL listener ignores the general ssl.client.auth (KIP-684)
-		auth = b.get(l.ownKey("ssl.client.auth"))
+		auth = b.get(l.ownKey(clientAuthKey))
 	}
 	switch text := strings.ToLower(auth.text); text {
 	case "", ssl.ClientAuthNone:
@@ -316,7 +316,7 @@ func (b *broker) readTLS(l *listener) {
 	}
 }
 
-const truststoreKey, trustedTextKey = "ssl.truststore.location", "ssl.truststore.certificates"
+const clientAuthKey, truststoreKey, trustedTextKey = "ssl.client.auth", "ssl.truststore.location", "ssl.truststore.certificates"
 
 // readStore adds the settings of a key store or trust store to l.tls. The store is either a file or PEM text.
 func (b *broker) readStore(l *listener, page, fileKey, textKey string, otherKeys ...string) {

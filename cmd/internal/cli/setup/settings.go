@@ -193,7 +193,11 @@ func clientSettings(b *broker) []setting {
 			all = append(all, setting{b.prefix(l) + v.name, text})
 		}
 		if l.clientAuth != "" {
-			all = append(all, setting{config.Listener{Name: l.name}.Prefix() + "ssl.client.auth", l.clientAuth})
+			text := config.Reference(l.ownKey(clientAuthKey))
+			if b.getFor(l, clientAuthKey).isFromVariable {
+				text = l.clientAuth
+			}
+			all = append(all, setting{config.Listener{Name: l.name}.Prefix() + clientAuthKey, text})
 		}
 	}
 	return all
