@@ -34,8 +34,8 @@ func (b *Broker) newSecondLink() *secondLink {
 	return s
 }
 
-// topics requests topics from any live broker whose address differs from except. It skips brokers that have failed recently.
-func (s *secondLink) topics(ctx context.Context, except string, names []string, ids [][16]byte) (*kmsg.MetadataResponse, error) {
+// topics requests topics from any live broker whose address is not in except. It skips brokers that have failed recently.
+func (s *secondLink) topics(ctx context.Context, names []string, ids [][16]byte, except ...string) (*kmsg.MetadataResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, secondTimeout)
 	defer cancel()
 	maps.DeleteFunc(s.failedAt, func(_ string, at time.Time) bool { return time.Since(at) >= skipFailedFor })
@@ -43,7 +43,7 @@ func (s *secondLink) topics(ctx context.Context, except string, names []string, 
 	live := s.live()
 	for _, addr := range startingWith(s.addr, live) {
 		_, hasFailed := s.failedAt[addr]
-		if hasFailed || addr == except || !slices.Contains(live, addr) {
+		if hasFailed || slices.Contains(except, addr) || !slices.Contains(live, addr) {
 			continue
 		}
 		if addr != s.addr {

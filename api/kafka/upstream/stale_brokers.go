@@ -26,7 +26,7 @@ func (b *Broker) hasMoved(l *link) bool {
 // true. If the two brokers disagree in any other case, either one may lag. moveToBetter then adds the disputed topics to the
 // argument unknown.
 func (b *Broker) moveToBetter(ctx context.Context, l *link, names []string, ids [][16]byte, unknown *unknownTopics) bool {
-	resp, err := b.second.topics(ctx, l.addr, names, ids)
+	resp, err := b.second.topics(ctx, names, ids, l.addr)
 	if err != nil {
 		return false
 	}
@@ -49,7 +49,7 @@ func (t *Topics) addDifferences(resp *kmsg.MetadataResponse, unknown *unknownTop
 		unknown.add(&name, [16]byte{}, errDisputed)
 	}
 	_, absent := parseTopics(resp, &unknownTopics{})
-	unknown.lacking = slices.DeleteFunc(absent, func(name string) bool { return t.Asked(name) == nil })
+	unknown.lacking = append(unknown.lacking, slices.DeleteFunc(absent, func(name string) bool { return t.Asked(name) == nil })...)
 }
 
 func listsBroker(resp *kmsg.MetadataResponse, addr string) bool {

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// hedgeAfter is how long Verify waits for the first broker's answer before it also asks another broker.
+// hedgeAfter is how long Verify waits for the first broker's answer before it also asks other brokers.
 const hedgeAfter = 100 * time.Millisecond
 
-var errUnchanged = errors.New("upstream: another broker shows the same topic ids as the view")
+var errUnchanged = errors.New("upstream: other brokers show the same topic ids as the view")
 
 // askHedged is like Ask, with two differences. It fails if a second broker does not show a topic that is in kcoord's view of the
-// topics. And if the answer is late, it sends the same question to another live broker. That broker's answer suffices if it has
-// the same topic ids as the view.
+// topics. And if the answer is late, it sends the same question to two other live brokers. Their answers suffice if they have the
+// same topic ids as the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
 	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // do not hedge for a missing topic: a broker that lags may still show it
 		return t.ask(ctx, &question{names: names, needsAgreement: true})
@@ -34,32 +34,34 @@ func (t *Topics) askHedged(ctx context.Context, names []string) error {
 	return err
 }
 
-// answerHedges answers the questions that askHedged repeats to a second broker when the first answer is late. It never changes
+// answerHedges answers the questions that askHedged repeats to other brokers when the first answer is late. It never changes
 // kcoord's view of the topics.
 func (b *Broker) answerHedges(ctx context.Context) {
-	l := b.newSecondLink()
-	defer l.close()
+	second, third := b.newSecondLink(), b.newSecondLink()
+	defer second.close()
+	defer third.close()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case first := <-b.hedges:
 			for _, batch := range inBatches(append(takeQuestions(b.hedges), first)) {
-				batch.reply(b.findChanged(ctx, l, batch.sortedNames()))
+				batch.reply(b.findChanged(ctx, second, third, batch.sortedNames()))
 			}
 		}
 	}
 }
 
-// findChanged returns the topics of the view that another broker shows with another id, or not at all.
-func (b *Broker) findChanged(ctx context.Context, l *secondLink, names []string) (changed unknownTopics, err error) {
+// findChanged returns the topics of the view that other brokers show with another id, or not at all. Like askBrokers, it asks two
+// brokers because one may lag, and makes do with one answer if it gets no other.
+func (b *Broker) findChanged(ctx context.Context, second, third *secondLink, names []string) (changed unknownTopics, err error) {
 	current := b.current.Load()
 	if current == nil {
 		return changed, ErrUnavailable
 	}
-	resp, err := l.topics(ctx, *current, names, nil)
+	resp, err := second.topics(ctx, names, nil, *current)
 	if err != nil { // that broker may hang; the link now skips it, so the retry asks another one
-		resp, err = l.topics(ctx, *current, names, nil)
+		resp, err = second.topics(ctx, names, nil, *current)
 	}
 	if err != nil {
 		return changed, err
@@ -67,5 +69,8 @@ func (b *Broker) findChanged(ctx context.Context, l *secondLink, names []string)
 	changed.addMissing(resp, names, nil)
 	parseTopics(resp, &changed)
 	b.topics.addDifferences(resp, &changed)
+	if resp, err = third.topics(ctx, names, nil, *current, second.addr); err == nil {
+		b.topics.addDifferences(resp, &changed)
+	}
 	return changed, nil
 }

@@ -509,6 +509,13 @@ func TestFirstBrokerPauses(t *testing.T) {
 		pause(w.fleet[2])
 		w.expect(0, 10)
 	})
+	for _, upToDate := range []int32{2, 3} {
+		runWithOffsets(t, fmt.Sprintf("only broker %d shows the new topic", upToDate), 3, func(w *offsetsWorld) {
+			pause(w.fleet[1])
+			w.fleet[upToDate].with(func() { recreate(w.fleet[upToDate]) })
+			w.expectRetry(w.fetch(0))
+		})
+	}
 	runWithOffsets(t, "the topic was deleted", 3, func(w *offsetsWorld) {
 		pause(w.fleet[1])
 		w.fleet.each(func(b *broker) { clear(b.topics) })
