@@ -81,6 +81,14 @@ func (b *Broker) awaitClusterID(ctx context.Context) error {
 	return b.awaitCluster(ctx)
 }
 
+// assumeLastCluster lets a sidecar forward requests although its own account has not been able to log in since the start. Each
+// client's connection still checks that the broker belongs to this cluster.
+func (b *Broker) assumeLastCluster() {
+	if b.o.LastCluster != "" {
+		b.cluster.CompareAndSwap(nil, &Cluster{ID: b.o.LastCluster, NodeID: -1})
+	}
+}
+
 // setCluster stores the cluster and its brokers from a response.
 func (b *Broker) setCluster(ctx context.Context, resp *kmsg.MetadataResponse) {
 	c := &Cluster{NodeID: -1}

@@ -168,3 +168,21 @@ func TestControllerReachesStartingBroker(t *testing.T) {
 		})
 	}
 }
+
+func TestSidecarForwardsWithoutItsOwnLogin(t *testing.T) {
+	for last, want := range map[string]bool{"own": true, "": false} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBroker()
+			b.password = "p"
+			up := b.open(t, Options{Log: zerolog.Nop(), LastCluster: last})
+			synctest.Wait()
+			nc, err := up.DialClient(t.Context(), -1, nil)
+			if err == nil {
+				nc.Close()
+			}
+			if c, _ := up.Cluster(); (err == nil) != want || c.ID != last || !isLoginError(up.Down()) {
+				t.Errorf("last cluster %q: the dial returns %v, the cluster is %v, and the broker is down with %v", last, err, c, up.Down())
+			}
+		})
+	}
+}

@@ -32,6 +32,8 @@ type Options struct {
 	// CheckCluster returns an error if kcoord must not serve the cluster with this id. Until CheckCluster has accepted a cluster,
 	// kcoord asks brokers for nothing but their cluster id. Default: kcoord serves the first cluster that answers.
 	CheckCluster func(cluster string) error
+	// LastCluster is the id of the cluster in kcoord's previous run, or empty. Only a sidecar may set it.
+	LastCluster string
 	// OnWrongCluster is called with the error of CheckCluster when no broker of the right cluster answers.
 	OnWrongCluster func(error)
 	// OnConnect is called each time the link that refreshes the topics opens a new connection. The callback should assume that

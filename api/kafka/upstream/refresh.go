@@ -28,6 +28,9 @@ func (b *Broker) refresh(ctx context.Context, l *link) error {
 	if err != nil {
 		l.moveOn()
 		b.lists.stop()
+		if isLoginError(err) {
+			b.assumeLastCluster()
+		}
 		if b.topics.setDown(time.Now(), err) && ctx.Err() == nil {
 			b.logDown(err)
 		}

@@ -106,9 +106,7 @@ func (c Config) RunningTLS(l Listener, b OwnBroker) ssl.Settings {
 		s.TruststoreLocation = value
 	}
 	if b.seesCertificates(l) && reference.MatchString(c.setting(l.Prefix()+clientAuthKey).written) {
-		// A broker applies a value from kafka-configs only at its next start, so either value may be in effect.
-		atStart := OwnBroker{File: b.File, Running: brokersettings.Running{Static: b.Running.Static}}
-		s.ClientAuth = clientAuths[max(atStart.strictness(l), b.strictness(l))]
+		s.ClientAuth = clientAuths[max(b.staticStrictness(l), b.strictness(l))]
 	}
 	return s
 }
@@ -127,6 +125,13 @@ func (b OwnBroker) strictness(l Listener) int {
 		auth = cmp.Or(auth, b.get(clientAuthKey))
 	}
 	return strictnessOf(auth)
+}
+
+// staticStrictness is like strictness, but ignores kafka-configs. A broker shows a value from there at once, but may never apply
+// it, so either value may be in effect.
+func (b OwnBroker) staticStrictness(l Listener) int {
+	b.Running = brokersettings.Running{Static: b.Running.Static}
+	return b.strictness(l)
 }
 
 // seesCertificates reports whether the broker has shown its ssl.client.auth, and gets a certificate for each client of l that has
@@ -216,15 +221,21 @@ func (b OwnBroker) CompareTLS(l Listener, hasMoved bool) error {
 
 func (b OwnBroker) compareClientAuth(l Listener) error {
 	brokers, own := b.strictness(l), strictnessOf(l.SSL.ClientAuth)
-	if brokers == own || brokers < own && !b.seesCertificates(l) {
+	isMutual := b.seesCertificates(l) && l.SSL.HasTruststore()
+	difference := fmt.Sprintf("the broker has %s=%s for listener %s, but kcoord has %s", clientAuthKey, clientAuths[brokers], b.nameOf(l), clientAuths[own])
+	var err error
+	switch {
+	case isMutual && brokers != b.staticStrictness(l):
+		err = fmt.Errorf("kcoord cannot tell whether the broker applies %s from kafka-configs to listener %s: "+
+			"set it only in server.properties, and delete any value with kafka-configs", clientAuthKey, b.nameOf(l))
+	case brokers == own, brokers < own && !isMutual:
 		return nil
+	case isMutual:
+		err = fmt.Errorf("%s: correct that value in kcoord's settings, and restart kcoord", difference)
+	default:
+		err = fmt.Errorf("%s: remove that setting, or set up mutual TLS in kcoord and restart it", difference)
 	}
-	advice := "remove that setting, or set up mutual TLS in kcoord and restart it"
-	if b.seesCertificates(l) && l.SSL.HasTruststore() {
-		advice = "change it in server.properties, not with kafka-configs, and restart the broker. If kcoord.yaml has another value, correct it, and restart kcoord"
-	}
-	err := fmt.Errorf("the broker has %s=%s for listener %s, but kcoord has %s: %s", clientAuthKey, clientAuths[brokers], b.nameOf(l), clientAuths[own], advice)
-	if brokers < own || clientAuths[brokers] == ssl.ClientAuthRequested && l.Upstream.Protocol.HasTLS() { // in the second case, the broker sees all clients as anonymous
+	if brokers <= own || clientAuths[brokers] == ssl.ClientAuthRequested && l.Upstream.Protocol.HasTLS() { // in the second case, the broker sees all clients as anonymous
 		return err
 	}
 	return MoreOpenError{err}

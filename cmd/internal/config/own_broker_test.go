@@ -86,7 +86,9 @@ func TestCompareWithOwnBroker(t *testing.T) {
 		{yaml: sasl, static: "ssl.client.auth=required"},
 		{yaml: mutual},
 		{yaml: mutual, static: "ssl.client.auth=requested", want: "but kcoord has required"},
-		{yaml: mutual, dynamic: "ssl.client.auth=none", want: "not with kafka-configs"},
+		{yaml: mutual, dynamic: "ssl.client.auth=none", want: "ssl.client.auth from kafka-configs"},
+		{yaml: mutual, static: "ssl.client.auth=requested", dynamic: "ssl.client.auth=required", want: "ssl.client.auth from kafka-configs"},
+		{yaml: mutual, dynamic: "ssl.client.auth=required"},
 		{yaml: sasl + " " + ofClient + "ssl.client.auth=required"}, // only kcoord checks the certificates
 		{yaml: "listener.security.protocol.map=CLIENT:PLAINTEXT", static: "ssl.client.auth=required"},
 		{file: ofClient + "ssl.client.auth=required"}, // the broker has not restarted with this file

@@ -95,10 +95,10 @@ func admitFor(ctx context.Context, l *clientListener, f *following, answer broke
 	if l.TLS == nil || !slices.ContainsFunc(keys, isOwn) {
 		return nil
 	}
-	if err := b.CompareTLS(f.listenerWith(f.inUse), true); err != nil {
+	wanted := f.config.RunningTLS(f.listener, b)
+	if err := b.CompareTLS(f.listenerWith(wanted), true); err != nil {
 		return err
 	}
-	wanted := f.config.RunningTLS(f.listener, b)
 	if answer.isDenied && wanted != f.inUse {
 		return errCannotSee
 	}

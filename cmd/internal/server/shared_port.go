@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/config/account"
 	"github.com/kcoord/kcoord/cmd/internal/usererror"
@@ -208,7 +209,7 @@ func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
 		}
 	}
 	answer := s.ownBroker.since(p.startedAt)
-	if mayOpen, err := l.mayOpenWith(answer); !mayOpen {
+	if mayOpen, err := s.mayOpenWith(l, answer); !mayOpen {
 		return false, err
 	}
 	b := config.OwnBroker{File: f.file, Running: answer.Running}
@@ -239,17 +240,21 @@ func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
 	return mayOpen, cmp.Or(difference, other, p.checkNextStart(f))
 }
 
-// mayOpenWith reports whether kcoord knows enough about the running broker to open the listener's port. The broker's file does
-// not suffice, because --override and kafka-configs can demand a login or a client certificate. The error is nil while the broker
-// may still be starting.
-func (l *clientListener) mayOpenWith(a brokerAnswer) (bool, error) {
+// mayOpenWith reports whether kcoord knows enough about the running broker to open a listener's port. The broker's file does not
+// suffice, because --override and kafka-configs can demand a login or a client certificate. The error is nil while the broker may
+// still be starting.
+func (s *server) mayOpenWith(l *clientListener, a brokerAnswer) (bool, error) {
+	const unknown = "the port of listener %s stays closed, because kcoord cannot tell whether the broker demands client certificates: %s"
+	_, cannotLogIn := errors.AsType[*upstream.LoginError](s.upstream.Down())
+	brokerSeesAll := l.TLS == nil || l.upstreamTLS != nil // so the broker itself refuses a client without a login or certificate
 	switch {
 	case a.Static != nil:
-	case l.IsForReplication(): // the controller may need this port to start the broker, which checks the TLS and the logins there itself
-	case a.isDenied && l.TLS == nil: // the broker has an authorizer, so it checks each client's login when kcoord asks about rights
+	case l.IsForReplication(): // the controller may need this port to start the broker
+	case brokerSeesAll && (a.isDenied || cannotLogIn): // only an operator can end this wait
+	case cannotLogIn:
+		return false, fmt.Errorf(unknown, l.Name, "its account cannot log in to read the settings, so correct that login")
 	case a.isDenied:
-		return false, fmt.Errorf("the port of listener %s stays closed, because kcoord cannot tell whether the broker demands client certificates: "+
-			"grant DescribeConfigs on the cluster to kcoord's account", l.Name)
+		return false, fmt.Errorf(unknown, l.Name, "grant DescribeConfigs on the cluster to its account, with the command that kcoord check prints")
 	case time.Since(l.shared.startedAt) < settingsMaxAge:
 		return false, nil
 	default:

@@ -30,6 +30,9 @@ func (s *server) openUpstream(advertised string, startBroker BrokerStarter, open
 	o.OnAuthorizer = func(mayHave bool) error { return datafolder.RememberAuthorizer(s.config.Data, mayHave) }
 	o.HadHostACLs, o.LastHostACLs = datafolder.HadHostACLs(s.config.Data), datafolder.LastHostACLs(s.config.Data)
 	o.OnHostACLs = func(set *hostacl.Set) error { return datafolder.RememberHostACLs(s.config.Data, set) }
+	if s.config.TakesPort {
+		o.LastCluster, _ = datafolder.ClusterOf(s.config.Data) // CheckCluster reports an unreadable folder
+	}
 	o.IsSelf, o.OnWrongCluster = s.isSelf, s.fail
 	o.OnDeleted = func(topics map[string][16]byte) error {
 		<-opened

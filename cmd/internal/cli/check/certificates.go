@@ -24,24 +24,28 @@ const certificatesPage = "https://github.com/kcoord/kcoord/blob/main/docs/operat
 
 // keystores checks the key stores that are not a listener's.
 func (c *checker) keystores(context.Context) {
-	c.openKeystore(c.config.AdminSSL)
-	c.openKeystore(c.config.Quorum.SSL)
+	c.openKeystore(c.config.AdminSSL, Fail)
+	c.openKeystore(c.config.Quorum.SSL, Fail)
 	if c.config.Account.Protocol.HasTLS() {
-		c.openKeystore(c.config.Account.SSL)
+		c.openKeystore(c.config.Account.SSL, Fail)
 	}
 	for _, l := range c.config.Listeners {
 		if l.Upstream.Protocol.HasTLS() {
-			c.openKeystore(l.Upstream.SSL)
-			c.openKeystore(l.Upstream.Issuer)
+			c.openKeystore(l.Upstream.SSL, Fail)
+			c.openKeystore(l.Upstream.Issuer, Fail)
 		}
 	}
 }
 
 // listenersTLS checks each listener's stores, and that it completes a handshake.
 func (c *checker) listenersTLS(ctx context.Context) {
+	expired := Fail
+	if c.config.TakesPort && !c.followsBroker { // the broker may have a newer store from kafka-configs
+		expired = Warn
+	}
 	for _, l := range c.config.Listeners {
 		if l.Protocol.HasTLS() {
-			if stores := c.openKeystore(l.SSL); stores != nil {
+			if stores := c.openKeystore(l.SSL, expired); stores != nil {
 				c.handshake(ctx, l, stores)
 			}
 		}
@@ -49,8 +53,8 @@ func (c *checker) listenersTLS(ctx context.Context) {
 }
 
 // openKeystore checks that the stores can be read, and that their certificates are valid. It returns nil without a key store, or
-// if the stores cannot be read.
-func (c *checker) openKeystore(settings ssl.Settings) *ssl.Stores {
+// if the stores cannot be read. The argument expired is the severity of an expired certificate.
+func (c *checker) openKeystore(settings ssl.Settings, expired Level) *ssl.Stores {
 	if !settings.HasKeystore() {
 		return nil
 	}
@@ -62,7 +66,7 @@ func (c *checker) openKeystore(settings ssl.Settings) *ssl.Stores {
 	for i, cert := range stores.Dated() {
 		if !slices.ContainsFunc(c.certificates, cert.Equal) {
 			c.certificates = append(c.certificates, cert.Certificate)
-			c.validity(cert, i == 0)
+			c.validity(cert, i == 0, expired)
 		}
 	}
 	return stores
@@ -81,7 +85,7 @@ func (c *checker) handshake(ctx context.Context, l config.Listener, stores *ssl.
 
 // validity checks the dates of a store's own certificate, or of an authority. An authority causes at most a warning, because
 // the peers may ignore its dates, or trust a renewed one.
-func (c *checker) validity(cert ssl.Dated, isOwn bool) {
+func (c *checker) validity(cert ssl.Dated, isOwn bool, expired Level) {
 	store := c.config.Account.Spelling.Text(cert.Store)
 	if !isOwn {
 		if time.Until(cert.NotAfter) < expiryNotice {
@@ -91,7 +95,7 @@ func (c *checker) validity(cert ssl.Dated, isOwn bool) {
 	}
 	switch left, end := time.Until(cert.NotAfter), cert.NotAfter.UTC().Format(time.DateOnly); {
 	case left <= 0:
-		c.add(Fail, "The certificate in %s (%s) expired on %s. Replace it.", store, cert.Subject, end)
+		c.add(expired, "The certificate in %s (%s) expired on %s. Replace it.", store, cert.Subject, end)
 	case time.Now().Before(cert.NotBefore):
 		c.add(Fail, "The certificate in %s (%s) is not valid before %s. Check the clock.", store, cert.Subject, cert.NotBefore.UTC().Format(time.RFC3339))
 	case left < expiryNotice:

@@ -55,6 +55,10 @@ type checker struct {
 	started time.Time
 
 	certificates []*x509.Certificate // those whose dates have been checked
+	// followsBroker is true once the listeners in config have the settings of the running broker.
+	followsBroker bool
+	// openAddress is the address for Kafka's tools if kcoord's port for clients may be closed, and otherwise empty.
+	openAddress string
 
 	isRunning bool // a kcoord responds on a planned listener
 	askKcoord AskKcoord
@@ -123,7 +127,7 @@ func All(ctx context.Context, planned config.Config, cluster string, status *adm
 	if !c.versions() {
 		return c.found
 	}
-	for _, l := range planned.Listeners {
+	for _, l := range c.config.Listeners {
 		c.listener(ctx, l)
 	}
 	if planned.GatewayListen.Empty() {

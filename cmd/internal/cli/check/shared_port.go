@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ func (c *checker) hasNotMoved(l config.Listener) bool { return slices.Contains(c
 // port. The loopback port has no TLS, but the tools need TLS to reach the other brokers.
 func (c *checker) toolsAddress() string {
 	if l := c.config.Account.Shared; l != nil {
-		return advertisedBy(*l)
+		return cmp.Or(c.openAddress, advertisedBy(*l))
 	}
 	return c.conn.Addr
 }

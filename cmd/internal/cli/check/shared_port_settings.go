@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,7 @@ import (
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
+	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
@@ -29,15 +31,30 @@ func (c *checker) takenPorts(ctx context.Context) {
 	})
 	switch running, err := brokersettings.ReadRunning(ctx, own, id); {
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		if slices.ContainsFunc(c.config.Listeners, func(l config.Listener) bool { return l.Protocol.HasTLS() }) { // c.settings warns in any case
-			c.add(Fail, "kcoord's account may not read the settings of broker %d, so kcoord opens no port with TLS to clients.", id)
-			c.addGrant("DescribeConfigs", onCluster)
-		}
+		c.hiddenSettings(id, sidecars.ListenersOf(file.Values).InterBroker)
 	case err != nil:
 		c.add(Fail, "kcoord cannot compare its listeners with those of broker %d: %s. Set node.id to the id of this machine's broker.", id, ShortError(err))
 	default:
 		c.compareWith(config.OwnBroker{File: file, Running: running})
 	}
+}
+
+// hiddenSettings fails if a port cannot open without the broker's settings. In any case, checker.settings warns about them.
+func (c *checker) hiddenSettings(broker int32, replication string) {
+	all := c.config.Listeners
+	i := slices.IndexFunc(all, func(l config.Listener) bool {
+		return l.Name != replication && l.Protocol.HasTLS() && !l.Upstream.Protocol.HasTLS()
+	})
+	if i < 0 {
+		return
+	}
+	text := fmt.Sprintf("kcoord's account may not read the settings of broker %d. So after a restart of kcoord or the broker, the port of listener %s stays closed.", broker, all[i].Name)
+	if r := slices.IndexFunc(all, func(l config.Listener) bool { return l.Name == replication }); r >= 0 && !c.hasNotMoved(all[i]) {
+		c.openAddress = advertisedBy(all[r])
+		text += " Listener " + replication + " stays open, so use its settings in admin.properties."
+	}
+	c.add(Fail, "%s", text)
+	c.addGrant("DescribeConfigs", onCluster)
 }
 
 // compareWith reports the differences that kcoord cannot follow. The later checks see the settings that it does follow.
@@ -50,10 +67,10 @@ func (c *checker) compareWith(b config.OwnBroker) {
 		}
 		if l.Protocol.HasTLS() && l.SSL != followed[i].SSL {
 			if _, err := ssl.Open(l.SSL); err != nil { // the dates do not matter, because kcoord follows the broker before it opens the port
-				c.add(Fail, "kcoord needs the stores in the broker's file to start: %v.", err)
+				c.add(Fail, "kcoord could not start (%v). Keep that file, or name the new one in server.properties.", err)
 			}
 		}
 	}
 	c.config = c.config.FollowLimits(b.Running)
-	c.config.Listeners = followed
+	c.config.Listeners, c.followsBroker = followed, true
 }

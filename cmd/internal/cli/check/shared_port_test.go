@@ -48,6 +48,24 @@ func TestSettingsFromTheCommandLine(t *testing.T) {
 	expect(t, c.found, Fail, "/missing.p12")
 }
 
+func TestGrantAvoidsTheClosedPort(t *testing.T) {
+	planned := load(t, "sidecar.takes.port=true", "sidecar.broker.user=0", "listeners=SSL://:9093,PLAINTEXT://:9091", "advertised.listeners=SSL://kafka1:9093,PLAINTEXT://kafka1:9091",
+		"upstream=127.0.0.1:19093", "listener.name.plaintext.upstream=127.0.0.1:19091", "ssl.keystore.location=/broker.p12")
+	c := &checker{config: planned}
+	c.hiddenSettings(1, "PLAINTEXT")
+	expect(t, c.found, Fail, "the port of listener SSL stays closed")
+	if got := c.found[0].Command; !strings.Contains(got, "--bootstrap-server kafka1:9091 ") {
+		t.Error(got)
+	}
+}
+
+func TestStoreMayBeRenewedWhileTheBrokerIsDown(t *testing.T) {
+	expired := ssltest.NewCA(t, "ca").Sign(t, &x509.Certificate{NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(-time.Hour)})
+	listener := []string{"listeners=SSL://:9093", "ssl.keystore.location=" + expired.Keystore}
+	expect(t, checkKeystores(t, listener...), Fail, "expired on")
+	expect(t, checkKeystores(t, append(listener, "advertised.listeners=SSL://kafka1:9093", "sidecar.takes.port=true", "sidecar.broker.user=0")...), Warn, "expired on")
+}
+
 func TestOnlyTheRenewedCertificateMustBeValid(t *testing.T) {
 	t.Parallel()
 	ca, broker := ssltest.NewCA(t, "ca"), startBroker(t)
