@@ -123,22 +123,25 @@ func (f *findings) check(t *testing.T, seed uint64, servers [2]server) {
 		return
 	}
 	left := len(ops) - at
-	ops = ops[:at+1]
 	// Run the ops again, because the difference may come from a slow machine or from the order of random ids.
-	recurrences := 0
+	recurrences, endedAsIntended := 0, false
 	for range *repeats {
-		again, _, _ := run(ops)
-		if again != "" {
+		again, s, againAt := run(ops)
+		if again != "" && againAt <= at {
 			recurrences++
 		}
+		endedAsIntended = endedAsIntended || again == "" && s.endedAsIntended
 	}
 	if 2*recurrences < *repeats {
 		t.Logf("RETRY: the difference of seed %d occurred in %d of %d more runs\n%s", seed, recurrences, *repeats, diff)
+		if endedAsIntended {
+			f.intended.Add(1)
+		}
 		f.noVerdict(left)
 		return
 	}
 	log := first.log
-	shrink(ops, func(less []op) bool {
+	shrink(ops[:at+1], func(less []op) bool {
 		again, s, _ := run(less)
 		if kind(again) != kind(diff) {
 			return false
