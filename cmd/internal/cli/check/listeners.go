@@ -27,10 +27,13 @@ func (c *checker) port(ctx context.Context, l config.Listener) {
 	if err != nil {
 		running = probe(ctx, l.Listen, account.ThroughSidecar(l.Upstream, l))
 	}
+	_, isRefused := errors.AsType[*upstream.LoginError](running.err)
 	switch {
 	case err == nil:
 		socket.Close()
 		c.add(OK, "kcoord can listen on %s.", l.Listen)
+	case isRefused && c.config.TakesPort: // the broker has left this port, so the process is probably kcoord
+		c.add(Warn, "The process on %s refuses kcoord's account, so this check cannot tell whether it is kcoord.", l.Listen)
 	case running.isKcoord():
 		c.isRunning = true
 		c.add(OK, "kcoord is already running on %s.", l.Listen)
