@@ -1,6 +1,9 @@
 package coordinator
 
-import "github.com/kcoord/kcoord/coordinator/internal/topicids"
+import (
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/coordinator/internal/topicids"
+)
 
 // Topics gives access to the topics of the cluster.
 type Topics = topicids.Topics
@@ -10,4 +13,10 @@ type Topics = topicids.Topics
 // If a topic returns with the same id, the node puts its offsets back.
 func (n *Node) DeleteTopicOffsets(topics map[string][16]byte) (offsets int, err error) {
 	return n.topics.DeleteOffsets(topics)
+}
+
+// VerifyTopics asks the brokers whether the topics of a request's fetches still have the same ids. Put the result into each fetch
+// before you pass it to Group. Otherwise each group waits for its own question.
+func (n *Node) VerifyTopics(fetches []group.Fetch) group.VerifiedTopics {
+	return n.topics.VerifyTogether(fetches)
 }

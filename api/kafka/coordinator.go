@@ -29,6 +29,8 @@ type Coordinator interface {
 	Group(req group.Request, reply func(group.Response, error))
 	// EachGroup sends a request to all shards. The responses are in the order of the shards.
 	EachGroup(req group.Request, reply func([]group.Response, error))
+	// VerifyTopics asks the brokers about the topics of several fetches at once. The result is for their field Verified.
+	VerifyTopics(fetches []group.Fetch) group.VerifiedTopics
 	// Has is a quick hint that kcoord owns a group or transactional id. It does not wait. If it returns false, ask Owners.
 	Has(name entity.Name) bool
 	// Owners looks up whether kcoord or the broker owns the group or transactional id that each Question names. The call may

@@ -43,6 +43,8 @@ func (baseCoordinator) Has(entity.Name) bool     { return true }
 func (baseCoordinator) Cluster() cluster.Brokers { return nil }
 func (baseCoordinator) CheckOwners() error       { return errors.New("this coordinator owns all names") }
 
+func (baseCoordinator) VerifyTopics([]group.Fetch) group.VerifiedTopics { return nil }
+
 func (baseCoordinator) Owners(_ context.Context, questions []ownership.Question) []ownership.Answer {
 	return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 }

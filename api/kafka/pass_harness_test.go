@@ -17,6 +17,7 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/ownership"
@@ -33,6 +34,8 @@ type namedOwners struct {
 
 func (*namedOwners) Has(entity.Name) bool       { return false }
 func (o *namedOwners) Cluster() cluster.Brokers { return o.account }
+
+func (*namedOwners) VerifyTopics([]group.Fetch) group.VerifiedTopics { return nil }
 
 // fakeAccount sends requests to the coordinators of kfake.
 type fakeAccount struct {

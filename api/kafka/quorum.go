@@ -156,6 +156,8 @@ func (follower) Group(_ group.Request, reply func(group.Response, error)) {
 	reply(nil, coordinator.ErrNotCoordinator)
 }
 
+func (follower) VerifyTopics([]group.Fetch) group.VerifiedTopics { return nil }
+
 // Txn passes a transaction request from a follower to the leader. The leader accepts only two kinds. One kind checks a client's
 // request before the follower forwards it to the broker. The other reports how the forwarded request has ended.
 func (f follower) Txn(req txn.Request, reply func(txn.Response, error)) {

@@ -60,7 +60,13 @@ type Fetch struct {
 	// HasOtherGroups means that the request names several groups, so it comes from a tool. A tool gets the stored offsets even while
 	// consumers must wait for them.
 	HasOtherGroups bool
+	// Verified is shared by all groups of a request, so that they need not ask the brokers one by one. It may be nil.
+	Verified VerifiedTopics
 }
+
+// VerifiedTopics has the topic ids that the brokers have confirmed since a request arrived, by name. The id is zero if the topic
+// does not exist. Only the goroutine that sends the request's fetches may use it, so the machine does not.
+type VerifiedTopics map[string][16]byte
 
 // DeleteOffsets is an OffsetDelete request. The response is an OffsetsDeleted.
 type DeleteOffsets struct {

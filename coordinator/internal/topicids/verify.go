@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -54,10 +55,8 @@ func (c *Checker) Verify(req group.Request) error {
 }
 
 func (c *Checker) verifyNames(req group.Request, names []string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), brokerWait)
-	defer cancel()
 	fetch, isFetch := req.(group.Fetch)
-	if err := c.o.Topics.Verify(ctx, names); err != nil && !(isFetch && listsDespite(fetch, err)) {
+	if err := c.askBrokers(names, fetch.Verified); err != nil && !(isFetch && listsDespite(fetch, err)) {
 		return fmt.Errorf("%w: checking the ids of topics: %w", shard.ErrLoading, err)
 	}
 	verified := c.currentIDs(names)
@@ -71,6 +70,53 @@ func (c *Checker) verifyNames(req group.Request, names []string) error {
 	hasChanged := !slices.Equal(verified, c.currentIDs(names)) // a lagging broker may have reported other ids during the wait
 	if hasChanged || isByName && slices.ContainsFunc(names, c.isInDoubt) {
 		return errInDoubt
+	}
+	return nil
+}
+
+// topicsAtOnce is the number of topics that the brokers must confirm within brokerWait. Without a limit, a large request could
+// time out at healthy brokers, and other requests would then take them for silent.
+const topicsAtOnce = 300
+
+// VerifyTogether asks the brokers about the topics of several fetches at once. Put the result into each fetch. It omits the
+// topics of a failed question. Verify asks for those again, so one topic's error affects only the groups that have this topic.
+func (c *Checker) VerifyTogether(fetches []group.Fetch) group.VerifiedTopics {
+	if c.o.Topics == nil || len(fetches) < 2 {
+		return nil
+	}
+	inDoubt := map[string]bool{}
+	for _, fetch := range fetches {
+		if req := group.Request(fetch); mayUseNames(req) {
+			names, _ := c.topicsInDoubt(req) // Verify reports the error
+			for _, name := range names {
+				inDoubt[name] = true
+			}
+		}
+	}
+	verified := group.VerifiedTopics{}
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(inDoubt)), topicsAtOnce) {
+		_ = c.askBrokers(names, verified)
+	}
+	return verified
+}
+
+// askBrokers brings the ids of topics up to date, and adds them to verified unless that is nil. It does not ask if all topics are
+// in verified, and none has changed since.
+func (c *Checker) askBrokers(names []string, verified group.VerifiedTopics) error {
+	needsQuestion := func(name string) bool {
+		id, isVerified := verified[name]
+		return !isVerified || id != c.o.Topics.ID(name) || c.o.Topics.IsMissing(name)
+	}
+	if !slices.ContainsFunc(names, needsQuestion) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), brokerWait)
+	defer cancel()
+	if err := c.o.Topics.Verify(ctx, names); err != nil || verified == nil {
+		return err
+	}
+	for _, name := range names {
+		verified[name] = c.o.Topics.ID(name)
 	}
 	return nil
 }

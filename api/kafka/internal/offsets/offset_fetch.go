@@ -89,15 +89,23 @@ func (k *offsetCall) askForOffsets() {
 		return
 	}
 	f.groupMemories = make([]*group.FetchMemory, 0, len(f.groups))
+	fetches := make([]group.Fetch, 0, len(f.groups))
+	for i := range f.groups {
+		if !f.isAnswered(i) {
+			m := groupMemories.Get().(*group.FetchMemory)
+			f.groupMemories = append(f.groupMemories, m)
+			fetches = append(fetches, group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m, ByID: k.Version >= 10, HasOtherGroups: len(f.groups) > 1})
+		}
+	}
+	verified := k.Conn.Groups().VerifyTopics(fetches)
 	k.ExpectParts(len(f.groups), offsetFetchResponse)
 	for i := range f.groups {
 		if p, ok := f.answered[i]; ok {
 			k.CompletePart(i, p.Resp, p.Err)
 			continue
 		}
-		m := groupMemories.Get().(*group.FetchMemory)
-		f.groupMemories = append(f.groupMemories, m)
-		req := group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m, ByID: k.Version >= 10, HasOtherGroups: len(f.groups) > 1}
+		req := fetches[0]
+		req.Verified, fetches = verified, fetches[1:]
 		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
 	}
 }
