@@ -27,7 +27,13 @@ func (l *Limits) Filters(key kmsg.Key) bool { return l != nil && l.concerns(show
 // Filter removes from a response what Kafka would not show at the client's address. After an error, the client must not get the
 // response.
 func (l *Limits) Filter(resp kmsg.Response, topicNames TopicNames) error {
-	f := &filter{limits: l, needs: shown[kmsg.Key(resp.Key())], topicNames: topicNames}
+	f := &filter{limits: l, needs: shown[kmsg.Key(resp.Key())]}
+	if ids := unnamedTopics(resp); ids != nil {
+		var err error
+		if f.topicNames, err = topicNames(ids); err != nil {
+			return err
+		}
+	}
 	switch r := resp.(type) {
 	case *kmsg.ListGroupsResponse:
 		r.Groups = without(r.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return f.hides(g.Group) })
@@ -61,7 +67,28 @@ func (l *Limits) Filter(resp kmsg.Response, topicNames TopicNames) error {
 	case *kmsg.StreamsGroupDescribeResponse:
 		f.streamsGroups(r.Groups)
 	}
-	return f.err
+	return nil
+}
+
+// unnamedTopics returns the ids of the topics that a response shows without a name. It may return an id several times.
+func unnamedTopics(resp kmsg.Response) (ids [][16]byte) {
+	switch r := resp.(type) {
+	case *kmsg.OffsetFetchResponse:
+		for _, g := range r.Groups {
+			for _, t := range g.Topics {
+				if t.Topic == "" {
+					ids = append(ids, t.TopicID)
+				}
+			}
+		}
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		if r.Assignment != nil {
+			for _, t := range r.Assignment.Topics {
+				ids = append(ids, t.TopicID)
+			}
+		}
+	}
+	return ids
 }
 
 // FilterProbe makes the broker's response to the test request for access.TopicDescribe deny the topics that are hidden at the
@@ -85,8 +112,7 @@ func without[T any](items []T, isHidden func(T) bool) []T {
 type filter struct {
 	limits     *Limits
 	needs      []need
-	topicNames TopicNames
-	err        error
+	topicNames map[[16]byte]string // the result of TopicNames for unnamedTopics
 }
 
 func (f *filter) hides(name string) bool {
@@ -98,12 +124,7 @@ func (f *filter) hidesTopic(name string, id [16]byte) bool {
 	if name != "" {
 		return f.hides(name)
 	}
-	if f.err != nil {
-		return true
-	}
-	var names map[[16]byte]string
-	names, f.err = f.topicNames([][16]byte{id})
-	name, exists := names[id]
+	name, exists := f.topicNames[id]
 	return exists && (name == "" || f.hides(name))
 }
 

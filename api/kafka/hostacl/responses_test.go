@@ -3,6 +3,8 @@ package hostacl
 import (
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -30,6 +32,34 @@ func TestEachResponseIsFiltered(t *testing.T) {
 			if denied == "name" && (found.names[all[0].resource] != nil || found.topicIDs != nil) || denied == "other" && !reflect.DeepEqual(resp, original) {
 				t.Errorf("%s with a denial for %q: %+v", key.Name(), denied, resp)
 			}
+		}
+	}
+}
+
+func TestFilterAsksOnceForTopicNames(t *testing.T) {
+	l := limitsOf(t, setOf("allow User:bob * all topic *", "deny User:bob 10.0.0.7 all topic secret"), "User:bob", here, ordinary)
+	fetched, beat := &kmsg.OffsetFetchResponse{}, &kmsg.ConsumerGroupHeartbeatResponse{Assignment: &kmsg.ConsumerGroupHeartbeatResponseAssignment{}}
+	names := map[[16]byte]string{{1}: "secret", {2}: "", {3}: "open"} // the topic with id 4 does not exist
+	for _, id := range [][16]byte{{1}, {2}, {3}, {4}} {
+		fetched.Groups = append(fetched.Groups, kmsg.OffsetFetchResponseGroup{Topics: []kmsg.OffsetFetchResponseGroupTopic{{TopicID: id}}})
+		beat.Assignment.Topics = append(beat.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: id})
+	}
+	for _, resp := range []kmsg.Response{fetched, beat} {
+		questions := 0
+		err := l.Filter(resp, func(ids [][16]byte) (map[[16]byte]string, error) {
+			questions++
+			found := maps.Clone(names)
+			maps.DeleteFunc(found, func(id [16]byte, _ string) bool { return !slices.Contains(ids, id) })
+			return found, nil
+		})
+		left := &resources{names: map[kmsg.ACLResourceType][]string{}}
+		left.walk(reflect.ValueOf(resp), "")
+		if err != nil || questions != 1 || !slices.Equal(left.topicIDs, [][16]byte{{3}, {4}}) {
+			t.Errorf("%T: %d questions, the ids %v, and %v", resp, questions, left.topicIDs, err)
+		}
+		err = l.Filter(resp, func([][16]byte) (map[[16]byte]string, error) { return nil, io.EOF })
+		if !errors.Is(err, io.EOF) {
+			t.Errorf("%T: got %v without the names", resp, err)
 		}
 	}
 }
