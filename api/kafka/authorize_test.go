@@ -27,7 +27,7 @@ func allowing(names ...string) accesstest.Broker {
 }
 
 // authorizedBy returns a port whose clients get their rights from b.
-func authorizedBy(b accesstest.Broker) *port {
+func authorizedBy(b access.Broker) *port {
 	return &port{node: -1, listener: &Listener{Authorize: true, Dial: func(context.Context, int32, *x509.Certificate) (net.Conn, error) {
 		here, there := net.Pipe()
 		go answerTestRequests(there, b)
@@ -35,7 +35,7 @@ func authorizedBy(b accesstest.Broker) *port {
 	}}}
 }
 
-func answerTestRequests(nc net.Conn, b accesstest.Broker) {
+func answerTestRequests(nc net.Conn, b access.Broker) {
 	clustertest.Serve(nc, func(call clustertest.Call) bool {
 		if key := kmsg.Key(call.Request.Key()); key == kmsg.ListGroups || key == kmsg.ListTransactions {
 			return call.Reply(call.Request.ResponseKind()) // the broker owns no names
@@ -46,7 +46,7 @@ func answerTestRequests(nc net.Conn, b accesstest.Broker) {
 }
 
 // clientWith returns a client that gets its rights from b.
-func (s *testServer) clientWith(b accesstest.Broker) *client {
+func (s *testServer) clientWith(b access.Broker) *client {
 	here, there := net.Pipe()
 	s.t.Cleanup(func() { here.Close() })
 	s.srv.start(newConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, authorizedBy(b)))

@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/coordinator"
 )
 
@@ -72,5 +74,62 @@ func TestFetchForManyGroupsVerifiesTopicsOnce(t *testing.T) {
 		if got := topics.questions.Load(); got != test.questions || offsets != groups {
 			t.Errorf("version %d, all offsets %t: %d questions and %d offsets, want %d and %d", test.version, test.req == all, got, offsets, test.questions, groups)
 		}
+	}
+}
+
+// countedProbes counts the test requests for rights on topics.
+type countedProbes struct {
+	access.Broker
+	count atomic.Int32
+}
+
+func (c *countedProbes) Ask(req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == int16(kmsg.ListOffsets) {
+		c.count.Add(1)
+	}
+	return c.Broker.Ask(req)
+}
+
+// hidingTopic returns a broker that grants all rights, except those on the topic t0.
+func hidingTopic() *countedProbes {
+	return &countedProbes{Broker: accesstest.Allowing(func(name string) bool { return name != "t0" })}
+}
+
+func TestFetchForManyGroupsProbesTopicsOnce(t *testing.T) {
+	const groups, topics = 40, 20
+	s := newNodeServer(t)
+	all, named := s.commitForMany(groups, topics)
+	for _, req := range []*kmsg.OffsetFetchRequest{all, named} {
+		for _, version := range []int16{8, 10} {
+			probes := hidingTopic()
+			offsets := countOffsets(do[*kmsg.OffsetFetchResponse](s.clientWith(probes), version, req))
+			if got, want := probes.count.Load(), groups-groups/topics; got != 1 || offsets != want {
+				t.Errorf("version %d, all offsets %t: %d probes and %d offsets, want 1 and %d", version, req == all, got, offsets, want)
+			}
+		}
+	}
+}
+
+func TestDescriptionOfManyTransactionsProbesTopicsOnce(t *testing.T) {
+	const ids = 20
+	s, req := newNodeServer(t), &kmsg.DescribeTransactionsRequest{}
+	c := s.client()
+	for i := range ids {
+		name := fmt.Sprint("t", i)
+		s.topic(name)
+		id := "x" + name
+		producer := begin(c, id)
+		do[*kmsg.AddPartitionsToTxnResponse](c, 3, &kmsg.AddPartitionsToTxnRequest{
+			TransactionalID: id, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: name, Partitions: []int32{0}}},
+		})
+		req.TransactionalIDs = append(req.TransactionalIDs, id)
+	}
+	probes, topics := hidingTopic(), 0
+	for _, state := range do[*kmsg.DescribeTransactionsResponse](s.clientWith(probes), 0, req).TransactionStates {
+		topics += len(state.Topics)
+	}
+	if got := probes.count.Load(); got != 1 || topics != ids-1 {
+		t.Errorf("%d probes and %d topics, want 1 and %d", got, topics, ids-1)
 	}
 }

@@ -16,14 +16,22 @@ import (
 // If DeniedOf cannot get the broker's decision, the names count as denied, and DeniedOf closes the connection. So the client
 // never sees this denial, and retries.
 func DeniedOf[T any](k *Call, r access.Right, items []T, name func(*T) string) map[string]bool {
+	return DeniedOfLists(k, r, 1, func(int) []T { return items }, name)
+}
+
+// DeniedOfLists is like DeniedOf for n lists, such as the topics of n groups. It asks the broker about all of them together.
+func DeniedOfLists[T any](k *Call, r access.Right, n int, list func(int) []T, name func(*T) string) map[string]bool {
 	c := k.Conn
 	if !c.Authorizes() {
 		return nil
 	}
 	var names []string
-	for i := range items {
-		if name := name(&items[i]); !c.IsCached(k.Began, r, name) {
-			names = append(names, name)
+	for i := range n {
+		items := list(i)
+		for j := range items {
+			if name := name(&items[j]); !c.IsCached(k.Began, r, name) {
+				names = append(names, name)
+			}
 		}
 	}
 	if names == nil {
@@ -56,7 +64,11 @@ func (k *Call) Authorize(r access.Right, name string, respond ResponseFunc) bool
 
 // OnlyAllowed removes the items on which the client lacks a right.
 func OnlyAllowed[T any](k *Call, r access.Right, items []T, name func(*T) string) []T {
-	denied := DeniedOf(k, r, items, name)
+	return WithoutDenied(items, DeniedOf(k, r, items, name), name)
+}
+
+// WithoutDenied removes the items whose names are denied.
+func WithoutDenied[T any](items []T, denied map[string]bool, name func(*T) string) []T {
 	if len(denied) == 0 {
 		return items
 	}

@@ -38,10 +38,10 @@ func offsetFetch(c *call.Call, body []byte) error {
 	if k.Version >= 10 {
 		k.resolveTopicIDs()
 	}
-	wantsAll := false
+	wantsAll, denied := false, k.deniedFetchTopics()
 	for i := range f.groups {
 		if !f.isAnswered(i) {
-			k.removeRefusedFetchTopics(i)
+			k.removeRefusedFetchTopics(i, denied)
 			wantsAll = wantsAll || f.groups[i].Topics == nil
 		}
 	}
@@ -110,11 +110,22 @@ func (k *offsetCall) askForOffsets() {
 	}
 }
 
+// deniedFetchTopics returns the requested topics that the client may not describe. It skips the groups that have an answer.
+func (k *offsetCall) deniedFetchTopics() map[string]bool {
+	f := &k.fetch
+	topicsOf := func(i int) []kmsg.OffsetFetchRequestGroupTopic {
+		if f.isAnswered(i) {
+			return nil
+		}
+		return f.groups[i].Topics
+	}
+	return call.DeniedOfLists(k.Call, access.TopicDescribe, len(f.groups), topicsOf, func(t *kmsg.OffsetFetchRequestGroupTopic) string { return t.Topic })
+}
+
 // removeRefusedFetchTopics removes two kinds of topics from group i of the request: those with an unknown topic id, and those
 // that the client may not describe. It records their errors.
-func (k *offsetCall) removeRefusedFetchTopics(i int) {
+func (k *offsetCall) removeRefusedFetchTopics(i int, denied map[string]bool) {
 	f, g := &k.fetch, &k.fetch.groups[i]
-	denied := call.DeniedOf(k.Call, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchRequestGroupTopic) string { return t.Topic })
 	g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
 		errorCode := kerr.TopicAuthorizationFailed.Code
 		if k.Version >= 10 && t.Topic == "" {
@@ -144,9 +155,17 @@ func (k *offsetCall) relayFetch() bool {
 // hideFetchedTopics removes the topics that the client may not describe from the results of requests for all offsets of a group.
 func (k *offsetCall) hideFetchedTopics(resp *kmsg.OffsetFetchResponse) {
 	resp.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, resp.Topics, func(t *kmsg.OffsetFetchResponseTopic) string { return t.Topic })
+	unchecked := func(i int) []kmsg.OffsetFetchResponseGroupTopic {
+		if k.fetch.groups[i].Topics != nil || k.fetch.isAnswered(i) {
+			return nil
+		}
+		return resp.Groups[i].Topics
+	}
+	name := func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic }
+	denied := call.DeniedOfLists(k.Call, access.TopicDescribe, len(resp.Groups), unchecked, name)
 	for i := range resp.Groups {
-		if g := &resp.Groups[i]; k.fetch.groups[i].Topics == nil && !k.fetch.isAnswered(i) {
-			g.Topics = call.OnlyAllowed(k.Call, access.TopicDescribe, g.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic })
+		if topics := unchecked(i); topics != nil {
+			resp.Groups[i].Topics = call.WithoutDenied(topics, denied, name)
 		}
 	}
 }

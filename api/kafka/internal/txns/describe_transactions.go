@@ -43,8 +43,10 @@ func describeTransactions(k *call.Call, req *kmsg.DescribeTransactionsRequest) e
 }
 
 func hideTxnTopics(k *call.Call, resp *kmsg.DescribeTransactionsResponse) {
-	for i := range resp.TransactionStates {
-		s := &resp.TransactionStates[i]
-		s.Topics = call.OnlyAllowed(k, access.TopicDescribe, s.Topics, func(t *kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic })
+	type topic = kmsg.DescribeTransactionsResponseTransactionStateTopic
+	states, name := resp.TransactionStates, func(t *topic) string { return t.Topic }
+	denied := call.DeniedOfLists(k, access.TopicDescribe, len(states), func(i int) []topic { return states[i].Topics }, name)
+	for i := range states {
+		states[i].Topics = call.WithoutDenied(states[i].Topics, denied, name)
 	}
 }
