@@ -31,15 +31,17 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 		defer cancel()
 		awaitJudge = g.lags.StartJudge(ctx)
 	}
-	resp := &adminpb.DescribeGroupsResponse{}
-	var all []*inspect.Group
-	for _, id := range req.GetGroups() {
-		found, d, err := g.describe(ctx, id, req)
-		if err != nil {
-			return nil, err
+	all, err := g.inspector.Groups(ctx, req.GetGroups(), req.GetBroker(), req.GetOffsets())
+	if err != nil {
+		return nil, err
+	}
+	resp := &adminpb.DescribeGroupsResponse{Groups: make([]*adminpb.DescribedGroup, len(all))}
+	for i, id := range req.GetGroups() {
+		if all[i] == nil {
+			all[i], resp.Groups[i] = unaskedGroup(id)
+		} else {
+			resp.Groups[i] = g.describe(ctx, id, all[i], req)
 		}
-		all = append(all, found)
-		resp.Groups = append(resp.Groups, d)
 	}
 	details := make([]lags.Details, len(all))
 	if req.GetOffsets() {
@@ -61,20 +63,17 @@ func (g *groups) DescribeGroups(ctx context.Context, req *adminpb.DescribeGroups
 	return resp, nil
 }
 
-// describe returns a group and the protobuf message that describes it. The message has no partitions and no findings.
-func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeGroupsRequest) (*inspect.Group, *adminpb.DescribedGroup, error) {
-	found, err := g.inspector.Group(ctx, id, req.GetBroker())
-	if inspect.IsAtBroker(err) {
-		e := kerr.GroupIDNotFound
-		d := &adminpb.DescribedGroup{Group: id, ErrorCode: int32(e.Code), Error: e.Message, State: "Unknown", Generation: -1, AtBroker: true}
-		return &inspect.Group{ID: id, Code: e.Code}, d, nil
-	}
-	if err == nil && req.GetOffsets() && found.Code == 0 {
-		err = g.inspector.AddOffsets(ctx, found)
+// unaskedGroup returns the placeholders for a group of the broker, if kcoord has not asked the broker for it.
+func unaskedGroup(id string) (*inspect.Group, *adminpb.DescribedGroup) {
+	e := kerr.GroupIDNotFound
+	d := &adminpb.DescribedGroup{Group: id, ErrorCode: int32(e.Code), Error: e.Message, State: "Unknown", Generation: -1, AtBroker: true}
+	return &inspect.Group{ID: id, Code: e.Code}, d
+}
+
+// describe returns the protobuf message for a group. The message has no partitions and no findings.
+func (g *groups) describe(ctx context.Context, id string, found *inspect.Group, req *adminpb.DescribeGroupsRequest) *adminpb.DescribedGroup {
+	if req.GetOffsets() {
 		g.inspector.CheckNoHiddenOffsets(ctx, found)
-	}
-	if err != nil {
-		return nil, nil, err
 	}
 	d, n := described(found), g.inspector.Node()
 	if req.GetOffsets() && found.Code == 0 {
@@ -89,7 +88,7 @@ func (g *groups) describe(ctx context.Context, id string, req *adminpb.DescribeG
 	case !found.IsAtBroker && found.Rebalance.Began.IsZero() && len(req.GetGroups()) <= maxRecalled:
 		d.Rebalance = pastRebalance(ctx, n, found)
 	}
-	return found, d, nil
+	return d
 }
 
 // coordinatorOf returns the broker that coordinates a group, or nil if that is unknown.

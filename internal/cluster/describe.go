@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,6 +29,29 @@ func DescribeGroup(ctx context.Context, b Brokers, id string) (Description, erro
 		return Description{}, kerr.GroupIDNotFound
 	}
 	return p.Description(), nil
+}
+
+// DescribeGroups describes several groups with few requests. The result is fit for AddOffsets. It omits each group that is missing
+// or has an error: DescribeGroup tells why.
+func DescribeGroups(ctx context.Context, b Brokers, ids []string) (described []*Group) {
+	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
+	coordinators, _ := New(b).Locate(ctx, entity.Group, ids) // empty after an error
+	var located []*Group
+	for i, c := range coordinators {
+		if c.ErrorCode == 0 {
+			located = append(located, &Group{Group: ids[i], coordinator: int(c.NodeID)})
+		}
+	}
+	for _, batch := range batches(located) {
+		presences, _ := Presences(ctx, coordinatorOfBatch(b, batch), idsOf(batch), Query{Depth: AllMembers}) // each entry has its own error
+		for i, g := range batch {
+			if p := presences[i]; p.Err == nil && p.element != nil {
+				g.GroupType, g.Members, g.Description = p.Type, p.MemberIDs(), p.Description()
+				described = append(described, g)
+			}
+		}
+	}
+	return described
 }
 
 var errUndescribed = errors.New("the broker has the group, but does not describe it: try again, because its type may just have changed")

@@ -23,7 +23,7 @@ type Group struct {
 	// Description is set by AddMembers, unless the group is empty.
 	Description Description
 
-	coordinator int // equal for all groups that have the same coordinator; not a node id
+	coordinator int // equal for all groups that have the same coordinator; not always a node id
 }
 
 // FindGroup returns one group with its type, members and offsets. The type is empty if the broker has no such group.

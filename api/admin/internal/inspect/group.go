@@ -181,10 +181,14 @@ func withoutNegative(offsets []cluster.Offset) []cluster.Offset {
 }
 
 // OwnOffsets returns the sorted offsets of a group of kcoord.
-func OwnOffsets(ctx context.Context, c Coordinator, id string) (offsets []cluster.Offset, _ error) {
-	req := kmsg.NewOffsetFetchRequestGroup()
-	req.Group = id
-	resp, err := AskGroup[*kmsg.OffsetFetchResponseGroup](ctx, c, group.Fetch{OffsetFetchRequestGroup: &req})
+func OwnOffsets(ctx context.Context, c Coordinator, id string) ([]cluster.Offset, error) {
+	return ownOffsets(ctx, c, id, nil)
+}
+
+func ownOffsets(ctx context.Context, c Coordinator, id string, verified group.VerifiedTopics) (offsets []cluster.Offset, _ error) {
+	req := fetchAll(id)
+	req.Verified = verified
+	resp, err := AskGroup[*kmsg.OffsetFetchResponseGroup](ctx, c, req)
 	if err != nil {
 		return nil, err
 	}

@@ -73,8 +73,8 @@ func (d *describeCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	})
 }
 
-// brokerGroupsAtOnce is how many of the broker's groups one call describes. kcoord asks the broker about one group after the
-// other, so more groups could exceed the call's time limit.
+// brokerGroupsAtOnce is how many of the broker's groups one call describes. kcoord asks the broker separately for each share
+// group and each group with an error, so more groups could exceed the call's time limit.
 const brokerGroupsAtOnce = 200
 
 // describe returns the descriptions of the selected groups. With --all or --pattern, the broker's groups come after kcoord's.
