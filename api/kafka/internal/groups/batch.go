@@ -36,8 +36,9 @@ func withoutPassed(ids []string, passed map[string]call.Part) []string {
 }
 
 // splitDenied separates the results of denied groups from the others, because Kafka's responses list the two kinds one after the
-// other. Both lists keep their order.
+// other. Both lists keep their order. The list of allowed groups reuses the memory of the argument.
 func splitDenied[G any](groups []G, code func(*G) int16) (allowed, denied []G) {
+	allowed = groups[:0]
 	for i := range groups {
 		if code(&groups[i]) == kerr.GroupAuthorizationFailed.Code {
 			denied = append(denied, groups[i])

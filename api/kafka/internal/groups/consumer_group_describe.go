@@ -40,7 +40,7 @@ func consumerGroupDescribe(k *call.Call, req *kmsg.ConsumerGroupDescribeRequest)
 			k.CountError(groups[i].ErrorCode)
 		}
 		allowed, denied := splitDenied(groups, func(g *kmsg.ConsumerGroupDescribeResponseGroup) int16 { return g.ErrorCode })
-		return &kmsg.ConsumerGroupDescribeResponse{Groups: append(denied, allowed...)}
+		return &kmsg.ConsumerGroupDescribeResponse{Groups: slices.Insert(allowed, 0, denied...)}
 	})
 	call.FilterResponse(k, func(resp *kmsg.ConsumerGroupDescribeResponse) {
 		own := ownGroups(resp.Groups, passed, id)

@@ -44,7 +44,7 @@ func describeGroups(k *call.Call, req *kmsg.DescribeGroupsRequest) error {
 			k.CountError(groups[i].ErrorCode)
 		}
 		allowed, denied := splitDenied(groups, func(g *kmsg.DescribeGroupsResponseGroup) int16 { return g.ErrorCode })
-		return &kmsg.DescribeGroupsResponse{Groups: append(denied, allowed...)}
+		return &kmsg.DescribeGroupsResponse{Groups: slices.Insert(allowed, 0, denied...)}
 	})
 	if include {
 		call.FilterResponse(k, func(resp *kmsg.DescribeGroupsResponse) {
