@@ -30,6 +30,9 @@ const firstCommitByID, firstTxnCommitByID = 10, 6
 //
 // Verify asks the brokers about two kinds of topics: those that group.Machine.TopicsInDoubt returns, and those for which this
 // connection commits the group's offsets for the first time. It fails if the brokers do not answer.
+//
+// A fetch of all offsets comes from a tool, but needs the question too. Tools commit what they have read, as in
+// kafka-consumer-groups --shift-by. So a stale answer would give a new topic the offsets of the old one.
 func (c *Checker) Verify(req group.Request) error {
 	req, connection := splitConnection(req)
 	if c.o.Topics == nil || !mayUseNames(req) {
