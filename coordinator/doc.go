@@ -3,7 +3,7 @@
 //
 // Shards never call each other. An operation that involves several of them, such as a commit within a transaction, is a
 // sequence of requests. Each one is durable before the next begins, so that a crash cannot leave an operation half
-// done.
+// done. The lazy records of a transaction only keep their order: see below.
 //
 // # Owners
 //
@@ -16,6 +16,16 @@
 //
 //	TxnOffsetCommit   the transaction's shard verifies or adds the group, then the group's shard writes pending offsets
 //	EndTxn            the transaction's shard decides and replies, markers go to brokers and groups, and it completes
+//
+// # Lazy records
+//
+// The marker in a group and the completion start no sync (shard.DoLazily). They share the next one, which usually belongs to the
+// producer's next transaction. This is safe for three reasons:
+//
+//   - The decision is durable. If a crash, an election or a backup misses these records, the markers are written again.
+//   - The completion is appended after the marker, to a shard with a higher id. So it is never durable without the marker.
+//   - Any reply that has seen these records waits for them, and starts their sync. That covers a fetch of stable offsets, the
+//     mirror, a move, and the first request of the next transaction.
 //
 // # Late requests
 //

@@ -26,6 +26,9 @@ func TestDecisionsAreFinal(t *testing.T) {
 func playDecisions(t *rapid.T, folder string) {
 	w := newWorld(t.Fatalf, folder)
 	defer w.close()
+	if rapid.Bool().Draw(t, "delaysLazy") {
+		w.delayLazy()
+	}
 	mayRestore, wasRestored, wereIDsDeleted := rapid.Bool().Draw(t, "mayRestore"), false, false
 	clients := []*modelClient{w.client("v1", 1), w.client("v2", 2)}
 	client := func() *modelClient { return clients[rapid.IntRange(0, 1).Draw(t, "client")] }

@@ -28,6 +28,7 @@ type world struct {
 
 	node     *Node
 	store    *notedBackend
+	isLazy   bool // lazy records wait without a time limit
 	epoch    atomic.Int32
 	messages []string // guarded by mu
 
@@ -60,7 +61,16 @@ func newWorld(fatalf func(string, ...any), folder string) *world {
 	return w
 }
 
+// delayLazy lets every later crash, election and backup miss the lazy records that no other step has followed.
+func (w *world) delayLazy() {
+	w.isLazy = true
+	w.store.DelayLazy()
+}
+
 func (w *world) open(o Options) {
+	if w.isLazy {
+		w.store.DelayLazy()
+	}
 	o.Backend, o.Shards, o.TxnShards, o.ProducerIDs, o.Brokers, o.Downgrades = w.store, 1, 2, &w.modelBrokers, &w.modelBrokers, w.folder
 	o.Log = zerolog.New(nil).Hook(zerolog.HookFunc(func(_ *zerolog.Event, _ zerolog.Level, message string) {
 		w.locked(func() { w.messages = append(w.messages, message) })

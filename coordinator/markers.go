@@ -28,9 +28,9 @@ func (n *Node) reportMarkers(req txn.Request, reply func(error)) {
 }
 
 // reportToShard sends a report about markers to the transaction's shard. Then it retries the requests that wait for the end of
-// the transaction.
+// the transaction. The report is lazy: if a crash loses it, the markers are only written again.
 func (n *Node) reportToShard(req txn.Request, reply func(error)) {
-	n.Txn(req, func(_ txn.Response, err error) { reply(err) })
+	n.txns.For(req).DoLazily(req, func(_ txn.Response, err error) { reply(err) })
 	id, _ := req.Entity()
 	n.retries.runAll(id)
 }

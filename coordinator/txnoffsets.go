@@ -135,18 +135,24 @@ func (r TxnCommit) refusal(code int16) group.TxnCommitted {
 
 // Marker writes a transaction marker to a shard of groups. reply is called exactly once. It must not block.
 func (n *Node) Marker(partition int32, m group.Marker, reply func(group.Response, error)) {
-	n.commits.send(m.Producer, func() {
-		n.workers.run(workerKey{shard: partition}, func() { n.groups[partition].Do(m, reply) })
-	})
+	n.afterCommits(partition, m.Producer, func() { n.groups[partition].Do(m, reply) })
 }
 
-// writeGroupMarker implements marker.Options.Group: it writes a transaction marker to a shard of groups. A refusal by the shard
-// does not count as an error, because it means that the transaction has already ended.
+// afterCommits calls write on the worker of a shard of groups, once the producer's commits that are now in flight have ended.
+func (n *Node) afterCommits(partition int32, producer int64, write func()) {
+	n.commits.send(producer, func() { n.workers.run(workerKey{shard: partition}, write) })
+}
+
+// writeGroupMarker implements marker.Options.Group: it writes a transaction marker to a shard of groups, lazily. A refusal by the
+// shard does not count as an error, because it means that the transaction has already ended.
 func (n *Node) writeGroupMarker(partition int32, m marker.Marker, reply func(error)) {
-	n.Marker(partition, group.Marker{
+	req := group.Marker{
 		Producer: int64(m.Producer.ID), Epoch: int16(m.Producer.Epoch), Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch,
 		TransactionVersion: m.TransactionVersion, TransactionalID: m.TransactionalID,
-	}, func(_ group.Response, err error) { reply(err) })
+	}
+	n.afterCommits(partition, req.Producer, func() {
+		n.groups[partition].DoLazily(req, func(_ group.Response, err error) { reply(err) })
+	})
 }
 
 // inFlightCommits delays the markers of a producer while offsets of its transaction are in flight: the transaction's

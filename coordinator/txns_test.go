@@ -192,7 +192,11 @@ func playTransactions(t *testing.T, r *rand.Rand) {
 			a.reset()
 		}
 	}
+	delaysLazy := r.IntN(2) == 0
 	for range 60 {
+		if delaysLazy {
+			b.DelayLazy() // again after each crash
+		}
 		a := apps[r.IntN(len(apps))]
 		switch k := r.IntN(20); {
 		case k < 14:

@@ -116,6 +116,14 @@ type Log interface {
 	// Append adds records as one atomic step: after a crash, either all or none of them exist. The log does not keep
 	// recs or their bytes.
 	Append(recs []Record) error
+	// AppendLazily is like Append, but the records wait a short time for a sync that other records need. Closing the backend or
+	// opening the shard again ends the wait.
+	//
+	// If AppendLazily returns nil, its records become durable no later than any record that is appended afterwards to this shard,
+	// or to a shard with a higher id. So a crash or a new leader never keeps such a later record without them.
+	AppendLazily(recs []Record) error
+	// Hurry ends the wait of this log's lazy records.
+	Hurry()
 	// Current reports whether this node is certain that it still leads its quorum. The result is always true if the node does not
 	// belong to a quorum. If the result is true, state that the caller read before the call is not stale.
 	Current() bool

@@ -5,8 +5,10 @@
 // A step is one call of Handle, Fire or Loaded. The shard applies the step's records immediately, so that the next step
 // sees them, and appends them to the log. The replies and effects of the step are gated until all records that the log
 // has at the end of the step are durable. This also holds for steps without records, because they may have seen records
-// that are not durable yet. So a reply never depends on anything that a crash could undo. No reply bypasses
-// this wait.
+// that are not durable yet. So a reply never depends on anything that a crash could undo.
+//
+// Only the reply of DoLazily bypasses this wait, and it never leaves the node. The records of such a step are lazy: they start
+// no sync of their own. Every other reply or effect still waits for them, and starts the sync at once.
 //
 // In a quorum, another node may have become the leader, so the machine's state may be stale. A step with records needs
 // no check, because only the leader can make them durable. After a step without records, the shard checks the lease

@@ -199,7 +199,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) endLoad(entity string, recs []located[Rec])
 	s.applyAll(recs)
 	s.tick()
 	s.m.Loaded(s.now, entity, &s.out)
-	s.finish(nil, nil)
+	s.finish(nil, nil, plain)
 }
 
 // samplesPrefix returns the key prefix of the record with a group's recent offset samples, which are snapshots of its offsets. It

@@ -72,6 +72,7 @@ type Shard[Req, Rec, Resp, Eff any] struct {
 	// sends its reply.
 	end     position
 	durable position
+	hasLazy bool      // the log may have lazy records that wait for a sync
 	now     time.Time // the time that the machine got in its latest call
 
 	token    machine.Token // the token of the latest request
@@ -124,16 +125,32 @@ func New[Req, Rec, Resp, Eff any](o Options[Req, Rec, Resp, Eff]) *Shard[Req, Re
 // Do handles a request. When it returns, the machine has decided. reply is called exactly once: with the response when
 // it is durable, or with ErrFailed or ErrLoading. This can happen before Do returns.
 func (s *Shard[Req, Rec, Resp, Eff]) Do(req Req, reply func(Resp, error)) {
-	_ = s.do(req, reply, false)
+	_ = s.do(req, reply, plain)
+}
+
+// DoLazily is like Do for a request that is repeated after a crash. If the request writes records, they share a later sync, and
+// reply does not wait for it. The caller must not pass such a reply on. It may only rely on the order that
+// storage.Log.AppendLazily promises.
+func (s *Shard[Req, Rec, Resp, Eff]) DoLazily(req Req, reply func(Resp, error)) {
+	_ = s.do(req, reply, lazy)
 }
 
 // Offer is like Do, but first asks the machine whether kcoord or the broker owns the entity. If the broker owns it, reply gets
 // ownership.ErrAtBroker. If the request must wait, Offer returns ownership.ErrUnknown or ErrHeld, and does not call reply.
 func (s *Shard[Req, Rec, Resp, Eff]) Offer(req Req, reply func(Resp, error)) error {
-	return s.do(req, reply, true)
+	return s.do(req, reply, offered)
 }
 
-func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAdmit bool) error {
+// mode says which method has started a step.
+type mode uint8
+
+const (
+	plain   mode = iota // Do, a timer or a load
+	offered             // Offer
+	lazy                // DoLazily
+)
+
+func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), how mode) error {
 	s.mu.Lock()
 	defer panics.Exit()
 	if err := s.prepare(req); err != nil {
@@ -143,7 +160,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAd
 		return nil
 	}
 	s.tick()
-	if mustAdmit && s.admitter != nil {
+	if how == offered && s.admitter != nil {
 		if err := s.admitter.Admit(s.now, req); err != nil {
 			err = s.turnAway(err, reply)
 			s.unlock()
@@ -160,7 +177,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) do(req Req, reply func(Resp, error), mustAd
 	s.token++
 	in := machine.Input[Req]{Token: s.token, Req: req}
 	s.m.Handle(s.now, in, &s.out)
-	s.finish(&in, reply)
+	s.finish(&in, reply, how)
 	s.unlock()
 	return nil
 }
@@ -191,7 +208,7 @@ func (s *Shard[Req, Rec, Resp, Eff]) fire(most int) (more bool) {
 			return n == most
 		}
 		s.m.Fire(s.now, &s.out)
-		s.finish(nil, nil)
+		s.finish(nil, nil, plain)
 	}
 	return false
 }
@@ -290,10 +307,10 @@ func (s *Shard[Req, Rec, Resp, Eff]) Waiting() (gated, parked int) {
 
 // finish completes a call of the machine (a step). It applies and appends the new records, and delays the replies and effects
 // until the records are durable. The arguments in and reply are nil if the call was not for a request.
-func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(Resp, error)) {
+func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(Resp, error), how mode) {
 	defer s.out.Reset()
 	if len(s.out.Records) > 0 {
-		if err := s.write(in); err != nil {
+		if err := s.write(in, how); err != nil {
 			if reply != nil {
 				s.released = append(s.released, delivery[Resp, Eff]{kind: failure, reply: reply})
 			}
@@ -309,6 +326,10 @@ func (s *Shard[Req, Rec, Resp, Eff]) finish(in *machine.Input[Req], reply func(R
 		fn := reply
 		if !answered && r.Token == in.Token {
 			answered = true
+			if how == lazy && len(s.out.Records) > 0 {
+				s.released = append(s.released, delivery[Resp, Eff]{kind: response, reply: fn, resp: r.Resp})
+				continue
+			}
 		} else if fn = s.parked[r.Token]; fn == nil {
 			panic(fmt.Sprintf("shard %d, offset %d: more than one reply to request %d", s.o.ID, s.end.offset, r.Token))
 		} else {
@@ -332,14 +353,18 @@ func (s *Shard[Req, Rec, Resp, Eff]) send(d delivery[Resp, Eff]) {
 	d.gate = s.end
 	if s.durable.reaches(d.gate) {
 		s.released = append(s.released, d)
-	} else {
-		s.gated.push(d)
+		return
+	}
+	s.gated.push(d)
+	if s.hasLazy {
+		s.hasLazy = false
+		s.log.Hurry()
 	}
 }
 
 // write encodes, applies and appends the records that the machine has just produced. If the records exceed the machine's size
 // limit for the request, the machine refuses the request, and nothing is written.
-func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
+func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req], how mode) error {
 	limit := math.MaxInt
 	if in != nil {
 		limit = s.m.Limit(in.Req)
@@ -362,7 +387,13 @@ func (s *Shard[Req, Rec, Resp, Eff]) write(in *machine.Input[Req]) error {
 		s.private.add(recs[i].Key)
 		s.m.Apply(at, rec)
 	}
-	if err := s.log.Append(recs); err != nil {
+	var err error
+	if s.hasLazy = how == lazy; s.hasLazy {
+		err = s.log.AppendLazily(recs)
+	} else {
+		err = s.log.Append(recs)
+	}
+	if err != nil {
 		return err
 	}
 	s.end.offset += storage.Offset(len(recs))

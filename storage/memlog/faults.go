@@ -9,6 +9,8 @@ type faults struct {
 	next    error
 	written bool
 	load    func(entity string, read int) error
+
+	delaysLazy bool
 }
 
 // strike makes a step fail if the test has called FailNext.
@@ -35,6 +37,14 @@ func (b *Backend) Release(n int) {
 		b.faults.allowed += n
 	}
 	b.work.Signal()
+}
+
+// DelayLazy makes lazy steps wait without a time limit, until a later step is not lazy or Log.Hurry is called. Without this call,
+// they do not wait at all.
+func (b *Backend) DelayLazy() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.faults.delaysLazy = true
 }
 
 // FailNext makes the next Append of any shard fail. The durable callback gets the error after all earlier steps were

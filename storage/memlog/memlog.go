@@ -37,6 +37,8 @@ type step struct {
 	end     storage.Offset
 	err     error // nil unless the append fails
 	written bool  // the records are in the log although the append fails
+	isLazy  bool  // AppendLazily has added the step
+	waits   bool  // the step is lazy, and waits for another step or for Hurry: see DelayLazy
 	// confirmed is the callback that was passed to Confirm. It is set only in a step that Confirm has added, which has no
 	// records.
 	confirmed func()
@@ -87,8 +89,12 @@ func (b *Backend) Open(id storage.ShardID, durable func(storage.Offset, error)) 
 		s = &shard{id: id}
 		b.shards[id] = s
 	}
+	hasSteps := slices.ContainsFunc(b.queue, func(st step) bool { return st.log.shard == s })
 	b.queue = slices.DeleteFunc(b.queue, func(st step) bool {
 		if st.log.shard != s {
+			if hasSteps && st.isLazy {
+				b.settle(st) // this shard's steps must not overtake it; it stays in the queue for its callback
+			}
 			return false
 		}
 		b.settle(st)
@@ -108,7 +114,7 @@ func (b *Backend) Close() error {
 		b.mu.Unlock()
 		return nil
 	}
-	b.faults.held = false
+	b.faults.held, b.faults.delaysLazy = false, false
 	b.mu.Unlock()
 	b.deliver()
 	b.stop()
@@ -147,7 +153,26 @@ func (l *Log) End() storage.Offset {
 }
 
 // Append implements storage.Log.
-func (l *Log) Append(recs []storage.Record) error {
+func (l *Log) Append(recs []storage.Record) error { return l.append(recs, false) }
+
+// AppendLazily implements storage.Log. If the step will fail, it returns the error at once, because later steps of other shards
+// would still become durable.
+func (l *Log) AppendLazily(recs []storage.Record) error { return l.append(recs, true) }
+
+// Hurry implements storage.Log.
+func (l *Log) Hurry() {
+	b := l.b
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i := range b.queue {
+		if b.queue[i].log == l {
+			b.queue[i].waits = false
+		}
+	}
+	b.work.Signal()
+}
+
+func (l *Log) append(recs []storage.Record, isLazy bool) error {
 	b, s := l.b, l.shard
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -165,10 +190,17 @@ func (l *Log) Append(recs []storage.Record) error {
 		s.recs = append(s.recs, storage.Located{Offset: s.end, Record: clone(r)})
 		s.end++
 	}
-	st := step{log: l, end: s.end}
+	st := step{log: l, end: s.end, isLazy: isLazy, waits: isLazy && b.faults.delaysLazy}
 	b.faults.strike(&st)
 	b.queue = append(b.queue, st)
 	b.work.Signal()
+	if !isLazy {
+		return nil
+	}
+	if i := slices.IndexFunc(b.queue, func(st step) bool { return st.log == l && st.err != nil }); i >= 0 {
+		b.queue[len(b.queue)-1].isLazy = false
+		return b.queue[i].err
+	}
 	return nil
 }
 

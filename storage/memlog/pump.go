@@ -20,7 +20,8 @@ func (b *Backend) run() {
 
 // ready reports whether a step may become durable now. REQUIRES: b.mu held.
 func (b *Backend) ready() bool {
-	return len(b.queue) > 0 && (!b.faults.held || b.faults.allowed > 0)
+	isDue := slices.ContainsFunc(b.queue, func(st step) bool { return !st.waits || !b.faults.delaysLazy })
+	return isDue && (!b.faults.held || b.faults.allowed > 0)
 }
 
 // Sync makes all appended steps durable, unless Hold prevents it, and calls the callbacks before it returns. Only a

@@ -33,6 +33,10 @@ type Backend struct {
 	// is durable only after behind.Wait has returned.
 	behind *writebehind.FS
 
+	// cutting keeps lazy appends out while a commit takes the write sets of the shards, one after the other. Otherwise the commit
+	// could miss a lazy record, and still take a later record of another shard. It is locked before shard.mu.
+	cutting sync.Mutex
+
 	commitQueue   queue[*shard]        // shards with new records to write
 	reportQueue   queue[durableReport] // calls of the durable callbacks that are due
 	foldQueue     queue[*shard]        // shards with many records to copy to the key table

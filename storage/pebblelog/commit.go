@@ -23,7 +23,7 @@ type writeSet struct {
 	batches    []*recordbatch.Builder
 	superseded []storage.Offset // see tailIndex.superseded
 	end        storage.Offset
-	began      time.Time // when its first record was appended
+	began      time.Time // see shard.writeSetBegan
 }
 
 // commitLoop writes and syncs the write sets of all shards together. Records that are appended meanwhile go into the
@@ -42,13 +42,16 @@ func (b *Backend) commitLoop() {
 		// The loop does not wait for goroutines that are blocked.
 		runtime.Gosched()
 		var ok bool
-		if shards, ok = b.commitQueue.take(shards); !ok {
-			return
-		}
+		b.cutting.Lock()
+		shards, ok = b.commitQueue.take(shards)
 		sets = sets[:0]
 		for i, s := range shards {
 			sets = append(sets, s.takeWriteSet())
 			shards[i] = nil
+		}
+		b.cutting.Unlock()
+		if !ok {
+			return
 		}
 		for i := range sets {
 			compressed = sets[i].put(batch, compressed)
@@ -82,6 +85,7 @@ func (s *shard) takeWriteSet() writeSet {
 //
 // REQUIRES: shard.mu held.
 func (s *shard) cutWriteSet() writeSet {
+	s.endLaziness()
 	w := writeSet{shard: s, log: s.writeSetLog, batches: s.writeSet, superseded: s.tail.superseded, end: s.end, began: s.writeSetBegan}
 	s.writeSet, s.tail.superseded = nil, nil
 	return w

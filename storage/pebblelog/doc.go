@@ -9,8 +9,9 @@
 //   - Append encodes a shard's records into its write set: one Kafka record batch, or a few. A commit writes the write
 //     sets of all shards as one pebble batch, so a step is never written only in part.
 //   - One goroutine commits. It takes the write sets, writes them, waits for the sync, queues the reports and starts
-//     again. Records that are appended meanwhile go into the next commit, so no timer is needed. The durable callbacks
-//     run in another goroutine, during the next sync.
+//     again. Records that are appended meanwhile go into the next commit. The durable callbacks run in another
+//     goroutine, during the next sync.
+//   - Lazy records start no commit. They join the next one, which a timer starts if nothing else does.
 //   - Pebble shows a batch before it is synced. So readers only use what is below shard.durable, which moves after the
 //     sync.
 //

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,16 @@ var _ storage.Backend = (*Leader)(nil)
 // node still leads.
 type request struct {
 	shard        *shard
+	set          writeSet // filled in by takeRequests
 	confirmation durableReport
+}
+
+// rank orders the requests: first the confirmations, and then the write sets by shard.
+func (r *request) rank() storage.ShardID {
+	if r.shard == nil {
+		return -1
+	}
+	return r.shard.id
 }
 
 // proposal describes the entry in flight.
@@ -143,7 +153,7 @@ func (b *Backend) dropUncommitted() {
 		s.mu.Lock()
 		if s.loaded.Load() {
 			s.end = storage.Offset(s.durable.Load())
-			s.log, s.writeSetLog, s.writeSet, s.fullSets = nil, nil, nil, nil
+			s.log, s.writeSetLog, s.writeSet, s.fullSets, s.isLazy = nil, nil, nil, nil, false
 			s.tail.dropUncommitted(s.end)
 		}
 		s.mu.Unlock()
@@ -161,7 +171,7 @@ func (l *Leader) proposeLoop() {
 		l.queue.await()
 		runtime.Gosched() // see commitLoop
 		var ok bool
-		if requests, ok = l.queue.take(requests); !ok {
+		if requests, ok = l.takeRequests(requests); !ok {
 			return
 		}
 		for rest := requests; len(rest) > 0; {
@@ -181,12 +191,26 @@ func (l *Leader) proposeLoop() {
 	}
 }
 
+// takeRequests is like queue.take, and also takes the write set of each request. The sets may need several entries, and the term
+// may end between them. So they are sorted by shard, which keeps the order that storage.Log.AppendLazily promises.
+func (l *Leader) takeRequests(empty []request) ([]request, bool) {
+	l.b.cutting.Lock()
+	defer l.b.cutting.Unlock()
+	requests, ok := l.queue.take(empty)
+	for i := range requests {
+		if s := requests[i].shard; s != nil {
+			requests[i].set = s.takeWriteSet()
+		}
+	}
+	slices.SortStableFunc(requests, func(a, b request) int { return cmp.Compare(a.rank(), b.rank()) })
+	return requests, ok
+}
+
 // fill begins a new proposal with as many requests as fit into an entry. It returns the other requests.
 func (p *proposal) fill(requests []request) []request {
 	*p = proposal{sets: p.sets[:0], confirmations: p.confirmations[:0], began: time.Now()}
 	for size := 0; len(requests) > 0 && size < fullEntry; requests = requests[1:] {
-		if s := requests[0].shard; s != nil {
-			w := s.takeWriteSet()
+		if w := requests[0].set; w.shard != nil {
 			p.sets = append(p.sets, w)
 			size += sizeOfBatches(w.batches)
 		} else {

@@ -38,7 +38,8 @@ type shard struct {
 	// The write set for the next commit.
 	writeSet      []*recordbatch.Builder // no batch is empty
 	writeSetLog   *Log                   // the Log that appended the records
-	writeSetBegan time.Time              // when the first record was appended
+	writeSetBegan time.Time              // when the first record was appended, or when its lazy records stopped waiting
+	isLazy        bool                   // the write set has only lazy records, and they still wait
 	// fullSets are earlier write sets that have reached the size fullEntry. Each waits to be proposed in a separate raft entry.
 	// They occur only in a quorum.
 	fullSets []writeSet
@@ -70,6 +71,7 @@ func (s *shard) fence(leader *Leader) error {
 		return err // the caller's term has ended, so it must not close a Log that may belong to a later term
 	}
 	s.log = nil
+	s.hurry()
 	for s.reportedEnd < s.end && s.b.err() == nil && leader.Err() == nil {
 		s.reported.Wait()
 	}
@@ -245,7 +247,66 @@ func (l *Log) Confirm(confirmed func()) {
 
 // Append implements storage.Log. It encodes the records into the shard's write set, which becomes part of the next
 // commit.
-func (l *Log) Append(recs []storage.Record) error {
+func (l *Log) Append(recs []storage.Record) error { return l.append(recs, false) }
+
+// AppendLazily implements storage.Log. The records wait for up to maxLazyWait.
+func (l *Log) AppendLazily(recs []storage.Record) error {
+	l.shard.b.cutting.Lock()
+	defer l.shard.b.cutting.Unlock()
+	return l.append(recs, true)
+}
+
+// Hurry implements storage.Log.
+func (l *Log) Hurry() {
+	l.shard.mu.Lock()
+	defer l.shard.mu.Unlock()
+	l.shard.hurry()
+}
+
+// hurry starts a commit if the write set has lazy records that still wait.
+//
+// REQUIRES: shard.mu held.
+func (s *shard) hurry() {
+	if !s.isLazy {
+		return
+	}
+	s.endLaziness()
+	if leader := s.writeSetLog.leader; leader != nil {
+		leader.queue.hurry()
+	} else {
+		s.b.commitQueue.hurry()
+	}
+}
+
+// endLaziness notes that the lazy records have stopped waiting. The statistics leave out that wait, because it says nothing about
+// the disk.
+//
+// REQUIRES: shard.mu held.
+func (s *shard) endLaziness() {
+	if s.isLazy {
+		s.isLazy, s.writeSetBegan = false, time.Now()
+	}
+}
+
+// enqueue queues the shard's new write set for the next commit.
+//
+// REQUIRES: shard.mu held.
+func (l *Log) enqueue(isLazy bool) {
+	s := l.shard
+	s.writeSetBegan, s.isLazy = time.Now(), isLazy
+	switch {
+	case l.leader == nil && isLazy:
+		s.b.commitQueue.addLazily(s)
+	case l.leader == nil:
+		s.b.commitQueue.add(s)
+	case isLazy:
+		l.leader.queue.addLazily(request{shard: s})
+	default:
+		l.leader.queue.add(request{shard: s})
+	}
+}
+
+func (l *Log) append(recs []storage.Record, isLazy bool) error {
 	s := l.shard
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -259,12 +320,9 @@ func (l *Log) Append(recs []storage.Record) error {
 		s.fullSets = append(s.fullSets, s.cutWriteSet())
 	}
 	if len(s.writeSet) == 0 {
-		s.writeSetBegan = time.Now()
-		if l.leader == nil {
-			s.b.commitQueue.add(s)
-		} else {
-			l.leader.queue.add(request{shard: s})
-		}
+		l.enqueue(isLazy)
+	} else if !isLazy {
+		s.hurry()
 	}
 	s.writeSetLog = l
 	for i := range recs {

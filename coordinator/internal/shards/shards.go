@@ -17,7 +17,8 @@ import (
 	"github.com/kcoord/kcoord/storage"
 )
 
-// FirstTxn is the id of the first shard of transactional ids. The shards of groups begin at 0.
+// FirstTxn is the id of the first shard of transactional ids. The shards of groups begin at 0. Their ids must be the lower
+// ones, so that a transaction's completion cannot become durable before its markers in groups: see storage.Log.AppendLazily.
 const FirstTxn storage.ShardID = 0x4000
 
 // These aliases instantiate the generic types for groups and for transactional ids.
@@ -39,6 +40,7 @@ type Shard[Req, Rec, Resp, Eff any] interface {
 	Close()
 
 	Do(req Req, reply func(Resp, error))
+	DoLazily(req Req, reply func(Resp, error))
 	Offer(req Req, reply func(Resp, error)) error
 	Fire()
 	Adjust(change func(machine.Machine[Req, Rec, Resp, Eff]))
