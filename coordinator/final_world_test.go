@@ -78,7 +78,7 @@ func (w *world) open(o Options) {
 	o.Checkpoint = func(string) (int64, error) { return 1, nil }
 	o.CoordinatorEpoch = w.epoch.Add(1)
 	o.RaiseEpochAbove = func(seen int32) (int32, error) { return w.epoch.Add(max(seen-w.epoch.Load(), 0) + 1), nil }
-	o.Group = group.Config{Retention: 1000 * time.Hour, RetentionCheckInterval: time.Hour}
+	o.Group = group.Config{Retention: 1000 * time.Hour, RetentionCheckInterval: time.Hour, LegacyTxnCommit: group.AllowLegacy}
 	o.Txn = txn.Config{
 		MaxTimeout: time.Hour, AbortInterval: time.Second, Expiration: 1000 * time.Hour, RemoveInterval: time.Hour, TransactionVersion: 2,
 	}

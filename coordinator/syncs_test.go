@@ -22,7 +22,7 @@ import (
 
 // TestSyncsOfTransaction counts the commits of the log. In a quorum, each is one raft entry, which each node syncs once.
 func TestSyncsOfTransaction(t *testing.T) {
-	const transactions, want = 10, 4
+	const transactions, want = 10, 3
 	for _, version := range []int16{1, 2} {
 		for _, isQuorum := range []bool{false, true} {
 			t.Run(fmt.Sprintf("version %d, quorum %t", version, isQuorum), func(t *testing.T) {

@@ -20,7 +20,7 @@ func (m *Machine) describe(e *entry) Response {
 	if !t.Started.IsZero() {
 		resp.StartTimestamp = t.Started.UnixMilli()
 	}
-	for _, topic := range t.Topics.With(inDoubt) {
+	for _, topic := range e.withoutPresumed(t).Topics.With(inDoubt) {
 		d := kmsg.NewDescribeTransactionsResponseTransactionStateTopic()
 		d.Topic, d.Partitions = NameAtBroker(topic.Name), slices.Clone(topic.Partitions)
 		resp.Topics = append(resp.Topics, d)

@@ -18,6 +18,9 @@
 // transaction get CONCURRENT_TRANSACTIONS. The time of the decision identifies the transaction, so that late reports
 // are not mistaken for reports about the next one.
 //
+// The record of an open transaction may list shards of groups that its producer has not added yet. That saves a sync: see
+// presumed.go.
+//
 // # Stale connections
 //
 // In transaction version 1, a late request can end the wrong transaction. So connections are numbered, and EndTxn and
@@ -37,6 +40,8 @@
 // docs/reference/differences.md lists those that applications notice. These are intended too:
 //
 //   - A transaction that begins before the previous one has its markers waits up to 100 ms before it gets CONCURRENT_TRANSACTIONS.
+//   - After a restart or an election, an open transaction includes the partitions of __consumer_offsets that its producer's
+//     previous commit had, even if the producer has not added them again.
 //   - An overdue transaction can be aborted right after a restart or an election. Kafka waits for its next check.
 //   - A marker for a partition without a known leader is retried until it is written. Kafka gives it up.
 //   - If a transaction has used Produce 12 or later and is aborted with EndTxn 4 or earlier, its partitions are in doubt. That is

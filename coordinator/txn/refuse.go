@@ -21,6 +21,8 @@ func (m *Machine) Limit(req Request) int {
 // Kafka.
 func (m *Machine) Refuse(_ time.Time, in machine.Input[Request], out *output) {
 	id, _ := in.Req.Entity()
+	e := m.dir.Entry(id)
+	e.presumed = m.presumedBefore
 	out.Reset()
-	out.Reply(in.Token, m.refusal(m.dir.Entry(id), in.Req, unknownServerError))
+	out.Reply(in.Token, m.refusal(e, in.Req, unknownServerError))
 }
