@@ -323,6 +323,14 @@ func TestReplicationNeedsNoSettings(t *testing.T) {
 	m.expectCertificate(m.certificate)
 }
 
+func TestPortOpensIfTheBrokerChecksTheCertificates(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	(&fakeSettings{deniesReading: true}).serve(m.startBroker(t, m.loopback, true))
+	m.startSidecar(t, os.Geteuid(), "SSL")
+	m.connect(t, true)
+}
+
 func TestStricterBrokerEndsOpenConnections(t *testing.T) {
 	t.Parallel()
 	m := newMovedMachine(t, nil)
