@@ -20,7 +20,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/api/kafka/upstream"
+	"github.com/kcoord/kcoord/cmd/internal/config"
+	"github.com/kcoord/kcoord/cmd/internal/config/account"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
+	"github.com/kcoord/kcoord/internal/net/localuser"
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/helpers/rawclient"
 )
@@ -329,6 +333,24 @@ func TestPortOpensIfTheBrokerChecksTheCertificates(t *testing.T) {
 	(&fakeSettings{deniesReading: true}).serve(m.startBroker(t, m.loopback, true))
 	m.startSidecar(t, os.Geteuid(), "SSL")
 	m.connect(t, true)
+}
+
+func TestOpenPortStaysOpenUntilTheSettingsArrive(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.startBroker(t, m.loopback, true)
+	port := must(account.OpenSharedPort(config.Listener{Upstream: config.Upstream{Servers: []string{m.loopback}, BrokerUser: fmt.Sprint(os.Geteuid())}}))
+	up := upstream.Open(upstream.Options{Dial: func(context.Context) (net.Conn, error) { return nil, net.ErrClosed }})
+	defer up.Close()
+	s, l := &server{upstream: up}, &clientListener{shared: &sharedPort{SharedPort: port}}
+	l.IsForReplication = func() bool { return false }
+	socket, _ := port.Moved()
+	for _, cleared := range []*localuser.Socket{nil, &socket} {
+		l.shared.cleared.Store(cleared)
+		if mayOpen, err := s.mayOpenWith(l, brokerAnswer{}); mayOpen != (cleared != nil) {
+			t.Errorf("cleared for %v: got %t, %v", cleared, mayOpen, err)
+		}
+	}
 }
 
 func TestStricterBrokerEndsOpenConnections(t *testing.T) {

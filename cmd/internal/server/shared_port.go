@@ -249,6 +249,7 @@ func (s *server) mayOpenWith(l *clientListener, a brokerAnswer) (bool, error) {
 	brokerSeesAll := l.TLS == nil || l.upstreamTLS != nil // so the broker itself refuses a client without a login or certificate
 	switch {
 	case a.Static != nil:
+	case l.shared.mayOpen(): // an open port must not close while the account is being repaired
 	case l.IsForReplication(): // the controller may need this port to start the broker
 	case brokerSeesAll && (a.isDenied || cannotLogIn): // only an operator can end this wait
 	case cannotLogIn:
