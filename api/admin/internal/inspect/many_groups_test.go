@@ -140,7 +140,7 @@ func TestGroupsTogetherEqualGroupsAlone(t *testing.T) {
 					t.Fatal(err)
 				}
 				for i, id := range ids {
-					if alone, err := in.GroupWithOffsets(t.Context(), id, true); err != nil || !reflect.DeepEqual(together[i], alone) {
+					if alone, err := in.GroupWithOffsets(t.Context(), id, true); err != nil || !reflect.DeepEqual(together[i], alone) { //nolint:govet // the errors must have equal contents too
 						t.Errorf("release %d, refusal %d: %+v together, but %+v and %v alone", release, refusal, together[i], alone, err)
 					}
 				}
