@@ -199,6 +199,6 @@ func survey(ctx context.Context, api cli.API, mayWait bool) (*adminpb.SurveyGrou
 func isWorthRepeating(s *adminpb.SurveyGroupsResponse, waited time.Duration) bool {
 	isOld := s.GetLagAgeMs() > waited.Milliseconds()
 	awaitsFresh := isOld && waited < freshPatience
-	awaitsRestart := s.GetEndsUnknown()+s.GetOffsetsUnknown() != "" && waited < restartPatience
+	awaitsRestart := s.GetEndsUnknown()+s.GetOffsetsUnknown()+s.GetBrokerUnknown() != "" && waited < restartPatience
 	return s.GetLagPending() || s.GetBrokerPending() || awaitsFresh || awaitsRestart
 }

@@ -137,3 +137,11 @@ func TestRecentSharesAStatus(t *testing.T) {
 		}
 	})
 }
+
+// The server returns its previous list of the broker's groups while the next one is not ready.
+func TestSurveyIsRepeatedAfterAFailedList(t *testing.T) {
+	failed := &adminpb.SurveyGroupsResponse{BrokerUnknown: "connection refused"}
+	if first, later := isWorthRepeating(failed, 0), isWorthRepeating(failed, restartPatience); !first || later {
+		t.Errorf("repeats at first: %t, later: %t", first, later)
+	}
+}

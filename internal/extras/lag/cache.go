@@ -13,6 +13,8 @@ const (
 	maxFreshWork = 25_000
 	// reuseFactor sets how long a large result is reused: reuseFactor times as long as its computation took.
 	reuseFactor = 9
+	// maxFailedReuse limits the reuse of a result with failures. Its computation may have waited long for a broker that is back now.
+	maxFailedReuse = 3 * time.Second
 	// patience is how long Quick waits for a computation if it has an older result.
 	patience = 600 * time.Millisecond
 	// keepFor is how long the Cache keeps a result after the result's reuse period (see reuseFactor) has ended. During that time,
@@ -217,6 +219,9 @@ func (c *Cache) finish(r *run) {
 		r.forecast = min(r.took, old.took)
 	}
 	reuse := reuseFactor * r.took
+	if r.result.hasFailures() {
+		reuse = min(reuse, maxFailedReuse)
+	}
 	r.reuseUntil = time.Now().Add(reuse)
 
 	c.mu.Lock()

@@ -164,6 +164,17 @@ func TestLargeResultsAreReused(t *testing.T) {
 	})
 }
 
+func TestLargeResultWithFailuresExpiresSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := &Cache{}, &fakeSource{groups: maxFreshWork / 2, takes: 5 * time.Second, shardErr: errors.New("no answer")}
+		expectRun(t, c.Recent(t.Context(), s), 1)
+		s.takes, s.shardErr = 0, nil
+		expectRun(t, c.Recent(t.Context(), s), 1)
+		time.Sleep(3 * time.Second)
+		expectRun(t, c.Recent(t.Context(), s), 2)
+	})
+}
+
 func TestFailedShardLeavesTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := &Cache{}, &fakeSource{groups: 1, takes: time.Second, shardErr: errors.New("unreadable")}

@@ -22,7 +22,7 @@ const (
 type brokerGroups struct {
 	mu         sync.Mutex
 	latest     *BrokerList   // the list is replaced, but never modified
-	took       time.Duration // how long it took to get the latest list
+	took       time.Duration // how long it took to get the latest list; 0 if that list is incomplete
 	listedAt   time.Time     // when the latest list was complete
 	reuseUntil time.Time
 	running    chan struct{} // closed when the next list is ready; nil if none is requested
@@ -92,6 +92,9 @@ func (b *brokerGroups) refresh(list func() *BrokerList) {
 	defer b.mu.Unlock()
 	close(b.running)
 	b.latest, b.running, b.took = resp, nil, time.Since(began)
+	if resp.Err != nil || resp.EndsUnknown() != nil { // the time went into waiting for a broker, and the error must not outlast the outage
+		b.took = 0
+	}
 	b.listedAt = time.Now()
 	b.reuseUntil = b.listedAt.Add(min(max(minReuse, reuseFactor*b.took), maxStale))
 }

@@ -3,6 +3,7 @@ package lags
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -47,6 +48,20 @@ func TestSlowBrokerDelaysNoSurvey(t *testing.T) {
 				t.Errorf("step %d has list %d, not %d", i, got, step.want)
 			}
 			cancel()
+		}
+	})
+}
+
+func TestFailedListEndsWithTheOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var list brokerGroups
+		list.get(t.Context(), func() *BrokerList {
+			time.Sleep(5 * time.Second)
+			return &BrokerList{BrokerGroups: inspect.BrokerGroups{Err: errors.New("connection refused")}}
+		})
+		time.Sleep(2 * time.Second)
+		if got := list.get(t.Context(), func() *BrokerList { return new(BrokerList) }); got.Err != nil {
+			t.Errorf("the broker is back, but the list has the error %q", got.Err)
 		}
 	})
 }
