@@ -78,7 +78,7 @@ func Open(o Options) *Broker {
 	}
 	b.topics.init(b)
 	b.listLog = o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
-	b.denials.log, b.denials.latest = o.Log, map[Right]denial{}
+	b.denials.log, b.denials.denied = o.Log, map[Right]map[resource]bool{}
 	if o.HasNoClients {
 		b.denials.log = zerolog.Nop()
 	}
@@ -168,6 +168,9 @@ func (b *Broker) run(ctx context.Context) {
 	defer others.Wait()
 	others.Go(func() { b.groupSettings.Run(ctx) })
 	others.Go(func() { b.answerHedges(ctx) })
+	if !b.o.HasNoClients {
+		others.Go(func() { b.retestRights(ctx) })
+	}
 	if b.o.WatchHostACLs {
 		others.Go(func() { b.watchHostACLs(ctx) })
 	}

@@ -46,6 +46,8 @@ type broker struct {
 	mark func(m kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32) int16
 	// acls answers DescribeAcls; a nil response closes the connection. Without it, the broker lacks that API.
 	acls func() kmsg.Response
+	// names answers the requests about groups and transactional ids. Without it, the broker lacks those APIs.
+	names func(kmsg.Request, kmsg.Response)
 	// closesAt selects the ApiVersions requests after which the broker closes the connection. It may be nil.
 	closesAt func(version int16) bool
 }
@@ -174,6 +176,13 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		if b.acls != nil {
 			keys = append(keys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.DescribeACLs.Int16(), MaxVersion: 1})
 		}
+		if b.names != nil {
+			for key, version := range map[kmsg.Key]int16{
+				kmsg.FindCoordinator: 4, kmsg.DescribeGroups: 5, kmsg.DescribeTransactions: 0, kmsg.OffsetCommit: 8, kmsg.Heartbeat: 4, kmsg.OffsetDelete: 0, kmsg.DeleteGroups: 2,
+			} {
+				keys = append(keys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
+			}
+		}
 		resp.(*kmsg.ApiVersionsResponse).ApiKeys = keys
 	case *kmsg.DescribeACLsRequest:
 		return b.acls()
@@ -205,6 +214,10 @@ func (b *broker) answer(req kmsg.Request) kmsg.Response {
 		resp = b.metadata(req)
 		if b.odd != nil && !b.odd(req, resp.(*kmsg.MetadataResponse)) {
 			return nil
+		}
+	default:
+		if b.names != nil {
+			b.names(req, resp)
 		}
 	}
 	return resp

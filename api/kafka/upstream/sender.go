@@ -111,7 +111,7 @@ func (s *sender) send(ctx context.Context, l *link, req kmsg.Request) (kmsg.Resp
 	if err := l.ask(ctx, req, resp); err != nil {
 		return nil, err
 	}
-	s.b.denials.observeNames(resp)
+	s.b.denials.observeNames(req, resp)
 	return resp, nil
 }
 
@@ -176,7 +176,7 @@ func (s *sender) newLink(node int32) *link {
 	}
 	l.await = s.await
 	l.timeout = markerTimeout // a long timeout, because writes wait for replicas; callers can set shorter deadlines
-	l.denials = nil           // do not log denied rights here: the sender's callers log them
+	l.denials = nil           // the sender's callers report denied rights on topics and on the cluster
 	if !s.b.o.HasNoClients {  // kcoord watch keeps the default client id: it belongs to no quorum, so sidecars should treat it as an ordinary client
 		l.clientID = new(cluster.ClientID)
 	}
