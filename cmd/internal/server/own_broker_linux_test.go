@@ -229,6 +229,25 @@ func TestRenewalWithKafkaConfigs(t *testing.T) {
 	}
 }
 
+func TestMetricOmitsTheCertificateThatTheBrokerHasReplaced(t *testing.T) {
+	t.Parallel()
+	var renewed ssltest.Certificate
+	m := newMovedMachine(t, func(m *movedMachine) (string, string) {
+		renewed = m.ca.Sign(t, &x509.Certificate{DNSNames: []string{"localhost"}})
+		m.dynamic[keystoreOfListener], m.failsReading = renewed.Keystore, true
+		return "", ""
+	})
+	series := func(c ssltest.Certificate) string {
+		return fmt.Sprintf(`kcoord_certificate_expiry_timestamp_seconds{serial="%x"`, c.Leaf.SerialNumber)
+	}
+	eventually(t, func() error { return m.node.serves("/metrics", "kcoord_") })
+	if m.node.serves("/metrics", series(m.certificate)) == nil {
+		t.Error("the metric shows the certificate of the broker's file before the broker has shown its settings")
+	}
+	m.edit(func() { m.failsReading = false })
+	eventually(t, func() error { return m.node.serves("/metrics", series(renewed)) })
+}
+
 func TestReloadOfTheTrustStore(t *testing.T) {
 	t.Parallel()
 	const key = "listener.name.ssl.ssl.truststore.location"

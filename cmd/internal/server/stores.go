@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
@@ -45,8 +46,21 @@ func (s *server) openStores(settings ssl.Settings) (*ssl.Stores, error) {
 	s.watchStores(settings, func() (bool, error) {
 		changed, err := stores.Reload()
 		return changed, s.config.Account.Spelling.Wrap(err)
-	}, stores.Dated)
+	}, func() []ssl.Dated {
+		if s.awaitsBroker(stores) {
+			return nil
+		}
+		return stores.Dated()
+	})
 	return stores, nil
+}
+
+// awaitsBroker reports whether stores belong to a shared port that has not followed its broker yet. Until then they come from the
+// broker's file, which kafka-configs may have overridden.
+func (s *server) awaitsBroker(stores *ssl.Stores) bool {
+	return slices.ContainsFunc(s.clientListeners, func(l *clientListener) bool {
+		return l.TLS == stores && l.shared != nil && l.shared.following.Load() == nil
+	})
 }
 
 // openIssuer opens the authority that signs certificates on behalf of clients, and watches its files.
