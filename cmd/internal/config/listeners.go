@@ -26,6 +26,9 @@ type Listener struct {
 	GatewayListen, GatewayAdvertise Ports
 }
 
+// HidesTLS reports whether the listener has TLS and forwards without it. The broker then cannot check clients' certificates.
+func (l Listener) HidesTLS() bool { return l.Protocol.HasTLS() && !l.Upstream.Protocol.HasTLS() }
+
 const listenerPrefix = "listener.name."
 
 var listenerName = regexp.MustCompile(`^[\w-]+$`)

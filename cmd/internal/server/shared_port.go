@@ -246,12 +246,11 @@ func (s *server) follow(l *clientListener) (mayOpen bool, difference error) {
 func (s *server) mayOpenWith(l *clientListener, a brokerAnswer) (bool, error) {
 	const unknown = "the port of listener %s stays closed, because kcoord cannot tell whether the broker demands client certificates: %s"
 	_, cannotLogIn := errors.AsType[*upstream.LoginError](s.upstream.Down())
-	brokerSeesAll := l.TLS == nil || l.upstreamTLS != nil // so the broker itself refuses a client without a login or certificate
 	switch {
 	case a.Static != nil:
 	case l.shared.mayOpen(): // an open port must not close while the account is being repaired
 	case l.IsForReplication(): // the controller may need this port to start the broker
-	case brokerSeesAll && (a.isDenied || cannotLogIn): // only an operator can end this wait
+	case !l.config.HidesTLS() && (a.isDenied || cannotLogIn): // the broker checks clients itself, and only an operator can end this wait
 	case cannotLogIn:
 		return false, fmt.Errorf(unknown, l.Name, "its account cannot log in to read the settings, so correct that login")
 	case a.isDenied:
