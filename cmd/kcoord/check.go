@@ -59,7 +59,7 @@ func (c *checkCommand) Run(ctx context.Context) error {
 	} else {
 		found = check.All(ctx, planned, cluster, status, askAdmin(cli.AdminOf(planned)))
 	}
-	found = append(found, problems...)
+	found = check.Merge(found, problems)
 	report := checkReport{Findings: found}
 	var text strings.Builder
 	for i := range found {

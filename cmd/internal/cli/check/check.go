@@ -43,6 +43,15 @@ type Finding struct {
 	// Settings contains the lines of configuration that fix the problem, or is empty. A comment among the lines names each file
 	// that they belong in. Each line ends with a newline.
 	Settings string `yaml:"settings"`
+
+	cause string // the text of an error that the running kcoord may report too; see Merge
+}
+
+// Merge appends the problems that the running kcoord reports, except those that a check has found too.
+func Merge(found, reported []Finding) []Finding {
+	return append(found, slices.DeleteFunc(reported, func(r Finding) bool {
+		return slices.ContainsFunc(found, func(f Finding) bool { return f.cause != "" && strings.Contains(r.Text, f.cause) })
+	})...)
 }
 
 func isFailure(f Finding) bool { return f.Level == Fail }
@@ -86,7 +95,16 @@ type checker struct {
 
 // add adds a finding, unless an identical one exists. Listeners with the same settings cause identical findings.
 func (c *checker) add(l Level, format string, args ...any) {
-	if f := (Finding{Level: l, Text: fmt.Sprintf(format, args...)}); !slices.Contains(c.found, f) {
+	c.addFinding(Finding{Level: l, Text: fmt.Sprintf(format, args...)})
+}
+
+// addShared adds the failure of a check that the running kcoord repeats. The format has one verb, for the error.
+func (c *checker) addShared(format string, err error) {
+	c.addFinding(Finding{Level: Fail, Text: fmt.Sprintf(format, err), cause: err.Error()})
+}
+
+func (c *checker) addFinding(f Finding) {
+	if !slices.Contains(c.found, f) {
 		c.found = append(c.found, f)
 	}
 }

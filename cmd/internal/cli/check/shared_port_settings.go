@@ -42,9 +42,7 @@ func (c *checker) takenPorts(ctx context.Context) {
 // hiddenSettings fails if a port cannot open without the broker's settings. In any case, checker.settings warns about them.
 func (c *checker) hiddenSettings(broker int32, replication string) {
 	all := c.config.Listeners
-	i := slices.IndexFunc(all, func(l config.Listener) bool {
-		return l.Name != replication && l.Protocol.HasTLS() && !l.Upstream.Protocol.HasTLS()
-	})
+	i := slices.IndexFunc(all, func(l config.Listener) bool { return l.Name != replication && l.HidesTLS() })
 	if i < 0 {
 		return
 	}
@@ -63,11 +61,11 @@ func (c *checker) compareWith(b config.OwnBroker) {
 	for i, l := range c.config.Listeners {
 		followed[i].SSL = c.config.RunningTLS(l, b)
 		if err := b.Compare(followed[i], !c.hasNotMoved(l)); err != nil {
-			c.add(Fail, "kcoord's ports would not behave as the broker's: %v.", err)
+			c.addShared("kcoord's ports would not behave as the broker's: %v.", err)
 		}
 		if l.Protocol.HasTLS() && l.SSL != followed[i].SSL {
 			if _, err := ssl.Open(l.SSL); err != nil { // the dates do not matter, because kcoord follows the broker before it opens the port
-				c.add(Fail, "kcoord could not start (%v). Keep that file, or name the new one in server.properties.", err)
+				c.addShared("kcoord could not start (%v). Keep that file, or name the new one in server.properties.", err)
 			}
 		}
 	}

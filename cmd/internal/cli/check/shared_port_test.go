@@ -15,6 +15,7 @@ import (
 
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster/brokersettings"
+	"github.com/kcoord/kcoord/internal/net/ssl"
 	"github.com/kcoord/kcoord/internal/net/ssl/ssltest"
 	"github.com/kcoord/kcoord/test/helpers/freeport"
 )
@@ -31,6 +32,19 @@ func TestToolsUseTheSharedPort(t *testing.T) {
 	c.addGrant("Describe", onCluster)
 	if got := c.found[0].Command; !strings.Contains(got, "--bootstrap-server kafka1:9093 ") {
 		t.Error(got)
+	}
+}
+
+func TestMissingOldStoreIsReportedOnce(t *testing.T) {
+	planned := load(t, "upstream=127.0.0.1:19093", "listeners=SSL://0.0.0.0:9093", "advertise=kafka1:9093", "sidecar.takes.port=true", "sidecar.broker.user=0",
+		"ssl.keystore.location=/missing.p12")
+	c := &checker{config: planned, unmoved: []string{"SSL"}}
+	c.compareWith(config.OwnBroker{Running: brokersettings.Running{OfBroker: map[string]string{"listener.name.ssl.ssl.keystore.location": "/renewed.p12"}}})
+	_, cause := ssl.Open(planned.Listeners[0].SSL)
+	other := Finding{Level: Fail, Text: "A check fails: another problem."}
+	got := Merge(c.found, []Finding{{Level: Fail, Text: fmt.Sprintf("A check fails: kcoord could not start again (%v): keep that file.", cause)}, other})
+	if len(got) != 2 || !strings.HasPrefix(got[0].Text, "kcoord could not start (") || got[1] != other {
+		t.Errorf("%+v", got)
 	}
 }
 
