@@ -44,6 +44,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"transactions", "transactions with records through a gateway, beside Kafka", (*bench).transactions, false},
 	{"forwarding", "Produce and Fetch through kcoord and plain proxies, without and with TLS", (*bench).forwarding, false},
 	{"sidecar", "Produce and Fetch with SASL_SSL: a sidecar and its broker together, beside the broker alone", (*bench).sidecar, false},
+	{"loop", "the exactly-once loop with offsets and replication 3, beside Kafka; also with a slow disk, which needs strace", (*bench).loop, false},
 	{"replicas", "records, transactions and restarts with replication 3: sidecars on all and on new brokers, beside Kafka", (*bench).replicas, false},
 	{"replicas_tls", "the same with TLS, without sidecars on new brokers", (*bench).replicasWithTLS, false},
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},

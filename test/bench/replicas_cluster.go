@@ -45,6 +45,8 @@ type replicatedCluster struct {
 	*server
 	site   *rig.Site
 	hasTLS bool
+
+	writers []*txnProducer // all producers that the mode loop has verified so far; their records share a topic
 }
 
 // startReplicated starts brokers that verify transactions, with one listener for clients and one for replication. TLS applies

@@ -99,6 +99,14 @@ func (p *txnProducer) prepareRequests(t kmsg.MetadataResponseTopic) {
 
 // commit runs one transaction.
 func (p *txnProducer) commit() error {
+	if err := p.write(); err != nil {
+		return err
+	}
+	return p.endTxn()
+}
+
+// write begins a transaction, and writes its records.
+func (p *txnProducer) write() error {
 	if p.version == rig.V1 {
 		if err := p.send(p.coordinator, p.add.once); err != nil {
 			return err
@@ -109,6 +117,11 @@ func (p *txnProducer) commit() error {
 		return err
 	}
 	p.sequence += txnBatchRecords
+	return nil
+}
+
+// endTxn commits the open transaction.
+func (p *txnProducer) endTxn() error {
 	end := p.end.request.(*kmsg.EndTxnRequest)
 	end.ProducerID, end.ProducerEpoch = p.current.id, p.current.epoch
 	if err := p.send(p.coordinator, p.end.once); err != nil {
