@@ -75,20 +75,21 @@ func TestMetadataRequestsForManyGroups(t *testing.T) {
 	}
 }
 
-func TestFetchForManyGroupsChecksEachTopic(t *testing.T) {
-	// change alters the broker's responses about the topic "a".
-	change := func(w *offsetsWorld, code int16) {
-		w.fleet.each(func(b *broker) {
-			b.odd = func(_ *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
-				for i, topic := range resp.Topics {
-					if *topic.Topic == "a" {
-						resp.Topics[i] = kmsg.MetadataResponseTopic{Topic: topic.Topic, ErrorCode: code}
-					}
+// failTopic lets the brokers answer with an error code for the topic "a".
+func (w *offsetsWorld) failTopic(code int16) {
+	w.fleet.each(func(b *broker) {
+		b.odd = func(_ *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) bool {
+			for i, topic := range resp.Topics {
+				if *topic.Topic == "a" {
+					resp.Topics[i] = kmsg.MetadataResponseTopic{Topic: topic.Topic, ErrorCode: code}
 				}
-				return true
 			}
-		})
-	}
+			return true
+		}
+	})
+}
+
+func TestFetchForManyGroupsChecksEachTopic(t *testing.T) {
 	runWithOffsets(t, "a topic is created again", 3, func(w *offsetsWorld) {
 		fetches := w.addGroups(5)
 		w.fleet.each(recreate)
@@ -102,12 +103,12 @@ func TestFetchForManyGroupsChecksEachTopic(t *testing.T) {
 	})
 	runWithOffsets(t, "a topic has an error", 1, func(w *offsetsWorld) {
 		fetches := w.addGroups(5)
-		change(w, kerr.UnknownServerError.Code)
+		w.failTopic(kerr.UnknownServerError.Code)
 		w.expectTogether(fetches, func() {}, 5, 1)
 	})
 	runWithOffsets(t, "the account may not describe a topic", 1, func(w *offsetsWorld) {
 		fetches := w.addGroups(5)
-		change(w, kerr.TopicAuthorizationFailed.Code)
+		w.failTopic(kerr.TopicAuthorizationFailed.Code)
 		w.expectTogether(fetches, func() {}, 6, 0)
 	})
 	runWithOffsets(t, "the offsets of a topic are set aside, and it returns", 1, func(w *offsetsWorld) {
@@ -126,5 +127,58 @@ func TestFetchForManyGroupsChecksEachTopic(t *testing.T) {
 		if waited := time.Since(began); waited > 3*time.Second {
 			w.Errorf("the request has waited for %s", waited)
 		}
+	})
+}
+
+// TestOneFetchAfterTheOther imitates a lag exporter that sends a request for each group.
+func TestOneFetchAfterTheOther(t *testing.T) {
+	// round fetches all groups, once the earlier answers of the broker are too old.
+	round := func(w *offsetsWorld, fetches []group.Fetch, wantOffsets, wantRetries int) (requests int) {
+		w.Helper()
+		time.Sleep(verifiedFor)
+		before, withOffsets, retries := w.fleet[1].requests(), 0, 0
+		for i := range fetches {
+			found, failed := w.fetchTogether(fetches[i:i+1], func() {})
+			withOffsets, retries = withOffsets+found, retries+failed
+		}
+		if withOffsets != wantOffsets || retries != wantRetries {
+			w.Errorf("%d groups have offsets and %d must retry, want %d and %d", withOffsets, retries, wantOffsets, wantRetries)
+		}
+		return w.fleet[1].requests() - before
+	}
+	for _, c := range []struct{ topics, partitionsOfLast, want int }{
+		{topics: 200, partitionsOfLast: 3, want: 1},
+		{topics: 200, partitionsOfLast: maxRecentPartitions, want: 200},
+		{topics: maxNamed + 1, partitionsOfLast: 3, want: maxNamed + 1},
+	} {
+		runWithOffsets(t, fmt.Sprintf("%+v", c), 1, func(w *offsetsWorld) {
+			fetches := w.addGroups(c.topics - 1)
+			w.fleet.each(func(b *broker) { b.topics["a"] = Topic{"a", id(1), int32(c.partitionsOfLast)} })
+			round(w, fetches, c.topics, 0)
+			if got := round(w, fetches, c.topics, 0); got != c.want {
+				w.Errorf("%d Metadata requests, want %d", got, c.want)
+			}
+		})
+	}
+	runWithOffsets(t, "another topic is created again", 3, func(w *offsetsWorld) {
+		fetches := w.addGroups(5)
+		round(w, fetches, 6, 0)
+		w.fleet.each(recreate)
+		round(w, fetches, 5, 0)
+	})
+	runWithOffsets(t, "the brokers disagree about another topic", 3, func(w *offsetsWorld) {
+		fetches := w.addGroups(5)
+		round(w, fetches, 6, 0)
+		w.fleet[1].with(func() { recreate(w.fleet[1]) })
+		round(w, fetches[:5], 5, 0)
+	})
+	runWithOffsets(t, "another topic has an error", 1, func(w *offsetsWorld) {
+		fetches := w.addGroups(5)
+		round(w, fetches, 6, 0)
+		w.failTopic(kerr.UnknownServerError.Code)
+		if got := round(w, fetches[:5], 5, 0); got > 6 {
+			w.Errorf("%d Metadata requests: more than one has failed", got)
+		}
+		round(w, fetches, 5, 1)
 	})
 }

@@ -63,23 +63,58 @@ func (t *Topics) askUnverified(ctx context.Context, names []string) error {
 	if len(names) == 0 {
 		return err
 	}
-	err = t.askHedged(ctx, names)
-	if err != nil && !mayEndSoon(err) && ctx.Err() == nil { // retry once, because a new connection may help
-		err = t.askHedged(ctx, names)
+	widened := t.withRecent(names)
+	err = t.askAndNote(ctx, widened, began)
+	// Retry once: the error may concern another topic, or a new connection may help.
+	if err != nil && (len(widened) > len(names) || !mayEndSoon(err)) && ctx.Err() == nil {
+		err = t.askAndNote(ctx, names, began)
 	}
+	return err
+}
+
+func (t *Topics) askAndNote(ctx context.Context, names []string, began time.Time) error {
+	err := t.askHedged(ctx, names)
 	if err == nil && t.deletingAmong(names).names != nil {
 		err = errDeleting
 	}
-	if err != nil && !mayEndSoon(err) && ctx.Err() != nil {
-		return err
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.verification.silentSince = time.Time{}
-	for i := 0; err == nil && i < len(names); i++ {
-		t.verification.askedAt[names[i]] = began
+	if err == nil || mayEndSoon(err) || ctx.Err() == nil {
+		t.verification.silentSince = time.Time{}
+	}
+	for _, name := range names {
+		if err == nil {
+			t.verification.askedAt[name] = began
+		} else {
+			delete(t.verification.askedAt, name) // so withRecent does not add it to other questions
+		}
 	}
 	return err
+}
+
+// maxRecentPartitions limits the work that withRecent adds to a question to about 2 ms, a tenth of verifiedFor.
+const maxRecentPartitions = 2000
+
+// withRecent adds all topics that were verified since the latest refresh, if one of the named topics is among them. A lag
+// exporter fetches one group after the other, so it then needs one question in each verifiedFor, and not one for each group. If
+// the topics do not fit into one quick question, withRecent adds none.
+func (t *Topics) withRecent(names []string) []string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	recent := t.verification.askedAt
+	if len(recent)+len(names) > maxNamed || !slices.ContainsFunc(names, func(name string) bool { return !recent[name].IsZero() }) {
+		return names
+	}
+	all, partitions := slices.Clone(names), 0
+	for name := range recent {
+		if topic := t.byName[name]; topic != nil && !slices.Contains(names, name) {
+			all, partitions = append(all, name), partitions+int(topic.Partitions)
+		}
+	}
+	if partitions > maxRecentPartitions {
+		return names
+	}
+	return all
 }
 
 // unverified returns the topics that the brokers have not confirmed recently. While the brokers are down, it returns an error at
