@@ -81,15 +81,13 @@ func (b *bench) startReplicated(ch choice, hasTLS bool) *replicatedCluster {
 			return conn, conn.Conn.(*tls.Conn).HandshakeContext(b.t.Context()) // a sidecar does not wait long for it
 		}
 	}
+	c.site.PlaceTopics() // first, because kcoord's requests would make the brokers create these topics
 	if sidecars != nil {
 		c.site.Kcoord = rig.QuorumOf(sidecars...)
 		rig.StartStatic(sidecars)
 		for _, n := range sidecars {
 			c.processes = append(c.processes, n)
 		}
-	}
-	c.site.PlaceTopics()
-	if sidecars != nil {
 		for _, kind := range []string{"txns", "groups"} {
 			rig.Retry(b.t, "kcoord to take all "+kind, func() error {
 				_, err := sidecars[0].Admin(kind, "take", ".*", "--yes")
