@@ -182,7 +182,7 @@ func (t *transactions) ListQuarantinedTransactions(ctx context.Context, _ *admin
 // DescribeTransactions describes each transactional id of the request.
 func (t *transactions) DescribeTransactions(ctx context.Context, req *adminpb.DescribeTransactionsRequest) (*adminpb.DescribeTransactionsResponse, error) {
 	resp := &adminpb.DescribeTransactionsResponse{}
-	for _, id := range req.GetTransactionalIds() {
+	for _, id := range t.inspector.EachName(ctx, entity.Txn, req.GetTransactionalIds()) {
 		d, _, err := t.describe(ctx, id)
 		if err != nil && !inspect.IsAtBroker(err) {
 			return nil, err
@@ -424,9 +424,16 @@ func (t *transactions) describeBypasses(ctx context.Context, described []*adminp
 	}
 	ctx, cancel := context.WithTimeout(ctx, topicinfo.Timeout)
 	defer cancel()
-	for _, d := range described {
-		if d.Exists {
-			found, err := t.inspector.FindBypasses(ctx, []string{d.TransactionalId})
+	described = slices.DeleteFunc(slices.Clone(described), func(d *adminpb.DescribedTransaction) bool { return !d.Exists })
+	ids := make([]string, len(described))
+	for i, d := range described {
+		ids[i] = d.TransactionalId
+	}
+	found, err := t.inspector.FindBypasses(ctx, ids)
+	for i, d := range described {
+		if err != nil && len(ids) > 1 { // the error may concern another id
+			t.describeBypasses(ctx, described[i:i+1])
+		} else {
 			d.Bypass, d.BypassUnknown = found[d.TransactionalId], errorText(err)
 		}
 	}

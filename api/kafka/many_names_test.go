@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/access/accesstest"
 	"github.com/kcoord/kcoord/coordinator"
+	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
 // countedTopics counts the questions about topic ids.
@@ -73,6 +75,34 @@ func TestFetchForManyGroupsVerifiesTopicsOnce(t *testing.T) {
 		offsets := countOffsets(do[*kmsg.OffsetFetchResponse](s.client(), test.version, test.req))
 		if got := topics.questions.Load(); got != test.questions || offsets != groups {
 			t.Errorf("version %d, all offsets %t: %d questions and %d offsets, want %d and %d", test.version, test.req == all, got, offsets, test.questions, groups)
+		}
+	}
+}
+
+// The answer that a name is new expires, so a long request must renew it for one batch of names at a time.
+func TestNewNamesAreLookedUpInBatches(t *testing.T) {
+	const batch = ownership.QuestionsAtOnce
+	var names []string
+	fetch := &kmsg.OffsetFetchRequest{Version: 8}
+	for i := range 2*batch + 10 {
+		names = append(names, fmt.Sprint("new", i))
+		fetch.Groups = append(fetch.Groups, kmsg.OffsetFetchRequestGroup{Group: names[i]})
+	}
+	for _, req := range []kmsg.Request{
+		fetch, &kmsg.DescribeGroupsRequest{Version: 5, Groups: names},
+		&kmsg.DeleteGroupsRequest{Version: 2, Groups: names}, &kmsg.DescribeTransactionsRequest{TransactionalIDs: names},
+	} {
+		batches := make(chan int, len(names))
+		s := newPassServer(t, passOptions{change: func(o *Options) { o.Node.(testNode).Coordinator.(*namedOwners).batches = batches }})
+		do[kmsg.Response](s.client(), req.GetVersion(), req)
+		var got []int
+		for len(batches) > 0 {
+			if size := <-batches; size > 1 {
+				got = append(got, size)
+			}
+		}
+		if want := []int{len(names), batch, batch, 10}; !slices.Equal(got, want) {
+			t.Errorf("%s: lookups of %v names, want %v", kmsg.NameForKey(req.Key()), got, want)
 		}
 	}
 }

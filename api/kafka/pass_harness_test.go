@@ -30,6 +30,7 @@ type namedOwners struct {
 	isTaken  atomic.Bool // kcoord has taken the broker's names
 	account  cluster.Brokers
 	creating atomic.Int64 // counts the questions with MayCreate
+	batches  chan int     // gets the number of questions in each call of Owners; may be nil
 }
 
 func (*namedOwners) Has(entity.Name) bool       { return false }
@@ -48,6 +49,9 @@ func (a fakeAccount) Coordinator(_ context.Context, name entity.Name, req kmsg.R
 }
 
 func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
+	if o.batches != nil {
+		o.batches <- len(questions)
+	}
 	for _, q := range questions {
 		if q.MayCreate {
 			o.creating.Add(1)

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,14 +17,13 @@ import (
 // Groups is like Group and AddOffsets for several groups, which share their questions to the broker. The result has an entry for
 // each id. The entry is nil if the broker owns the group and kcoord may not ask it.
 func (in *Inspector) Groups(ctx context.Context, ids []string, mayAskBroker, withOffsets bool) ([]*Group, error) {
-	in.learnOwners(ctx, ids)
 	var verified group.VerifiedTopics
 	if withOffsets {
 		verified = in.verifyTopics(ids)
 	}
 	all := make([]*Group, len(ids))
 	var atBroker []string
-	for i, id := range ids {
+	for i, id := range in.EachName(ctx, entity.Group, ids) {
 		g, err := in.Group(ctx, id, false)
 		if IsAtBroker(err) {
 			atBroker = append(atBroker, id)
@@ -58,19 +58,11 @@ func (in *Inspector) Groups(ctx context.Context, ids []string, mayAskBroker, wit
 	return all, nil
 }
 
-// learnOwners looks up the owners of several groups at once. The node remembers them for the requests about single groups.
-func (in *Inspector) learnOwners(ctx context.Context, ids []string) {
-	if in.Brokers() == nil || len(ids) < 2 {
-		return
-	}
-	n := in.Node()
-	var questions []ownership.Question
-	for _, id := range ids {
-		if name := (entity.Name{Kind: entity.Group, ID: id}); !n.Has(name) {
-			questions = append(questions, ownership.Question{Name: name})
-		}
-	}
-	n.Owners(ctx, questions)
+// EachName iterates over groups or transactional ids, for a caller that sends each of them to its shard. See
+// ownership.WithOwners.
+func (in *Inspector) EachName(ctx context.Context, kind entity.Kind, ids []string) iter.Seq2[int, string] {
+	needsOwner := func(name entity.Name) bool { return in.Brokers() != nil && !in.Node().Has(name) }
+	return ownership.WithOwners(kind, ids, needsOwner, func(questions []ownership.Question) { in.Node().Owners(ctx, questions) })
 }
 
 func (in *Inspector) verifyTopics(ids []string) group.VerifiedTopics {

@@ -26,11 +26,12 @@ type countingBroker struct {
 	mu       sync.Mutex
 	broker   *clustertest.Broker
 	requests atomic.Int32
+	delay    time.Duration // added to each request
 }
 
 func (b *countingBroker) Send(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	b.requests.Add(1)
-	time.Sleep(time.Millisecond)
+	time.Sleep(time.Millisecond + b.delay)
 	if req.Key() == kmsg.DescribeShareGroupOffsets.Int16() {
 		return nil, cluster.ErrUnsupported
 	}
@@ -117,6 +118,25 @@ func TestBrokersGroupsShareRequests(t *testing.T) {
 			b.broker.Offsets[fmt.Sprint("g", i)] = clustertest.OffsetsOf(cluster.Offset{Topic: "t", Offset: 5})
 		}
 		expectOffset(t, inspectorOf(t, b, nil), slices.Collect(maps.Keys(b.broker.Offsets)))
+		if got := b.requests.Load(); got > groups/10 {
+			t.Errorf("%d requests for %d groups", got, groups)
+		}
+	})
+}
+
+// The broker is so slow that its first answers expire before it has given the last.
+func TestUnknownGroupsShareRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups = 3000
+		b := &countingBroker{broker: clustertest.New(), delay: 50 * time.Millisecond}
+		var ids []string
+		for i := range groups {
+			ids = append(ids, fmt.Sprint("g", i))
+		}
+		all, err := inspectorOf(t, b, nil).Groups(t.Context(), ids, true, true)
+		if err != nil || slices.ContainsFunc(all, func(g *Group) bool { return !g.IsMissing() }) {
+			t.Fatalf("not all groups are missing: %v", err)
+		}
 		if got := b.requests.Load(); got > groups/10 {
 			t.Errorf("%d requests for %d groups", got, groups)
 		}

@@ -2,6 +2,7 @@ package call
 
 import (
 	"errors"
+	"iter"
 	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -186,6 +187,16 @@ func PassBatch[T any](k *Call, kind entity.Kind, names []string, forward func(na
 		}
 	}
 	return parts
+}
+
+// EachName iterates over the ids of a batched request, for a handler that sends each of them to its shard. The argument passed
+// has the ids that kcoord must not handle. See ownership.WithOwners.
+func (k *Call) EachName(kind entity.Kind, ids []string, passed map[string]Part) iter.Seq2[int, string] {
+	needsOwner := func(name entity.Name) bool {
+		_, isPassed := passed[name.ID]
+		return !isPassed && !k.Conn.Owns(name)
+	}
+	return ownership.WithOwners(kind, ids, needsOwner, func(questions []Question) { k.Conn.Owners(questions) })
 }
 
 // BrokerVersion returns the version in which Forward sends the request. Among the versions that the broker serves, it is the

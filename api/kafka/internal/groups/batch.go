@@ -8,6 +8,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // askGroups completes one part of the call for each group of a batched request. A group that was forwarded to the broker gets its
@@ -16,7 +17,7 @@ import (
 func askGroups(k *call.Call, ids []string, passed map[string]call.Part, r access.Right, ask func(id string) group.Request, respond call.ResponseFunc) {
 	denied := k.Denied(r, withoutPassed(ids, passed)...)
 	k.ExpectParts(len(ids), respond)
-	for i, id := range ids {
+	for i, id := range k.EachName(entity.Group, ids, passed) {
 		switch p, isPassed := passed[id]; {
 		case isPassed:
 			k.CompletePart(i, p.Resp, p.Err)

@@ -9,6 +9,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/access"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // offsetFetch handles OffsetFetch requests. Differences between versions:
@@ -90,8 +91,11 @@ func (k *offsetCall) askForOffsets() {
 	}
 	f.groupMemories = make([]*group.FetchMemory, 0, len(f.groups))
 	fetches := make([]group.Fetch, 0, len(f.groups))
+	var ids []string
+	var parts []int
 	for i := range f.groups {
 		if !f.isAnswered(i) {
+			ids, parts = append(ids, f.groups[i].Group), append(parts, i)
 			m := groupMemories.Get().(*group.FetchMemory)
 			f.groupMemories = append(f.groupMemories, m)
 			fetches = append(fetches, group.Fetch{OffsetFetchRequestGroup: &f.groups[i], RequireStable: f.requireStable, Memory: m, ByID: k.Version >= 10, HasOtherGroups: len(f.groups) > 1})
@@ -102,11 +106,11 @@ func (k *offsetCall) askForOffsets() {
 	for i := range f.groups {
 		if p, ok := f.answered[i]; ok {
 			k.CompletePart(i, p.Resp, p.Err)
-			continue
 		}
-		req := fetches[0]
-		req.Verified, fetches = verified, fetches[1:]
-		k.Conn.Groups().Group(req, func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(i, resp, err) }) })
+	}
+	for j := range k.EachName(entity.Group, ids, nil) {
+		fetches[j].Verified = verified
+		k.Conn.Groups().Group(fetches[j], func(resp group.Response, err error) { k.Guard(func() { k.CompletePart(parts[j], resp, err) }) })
 	}
 }
 

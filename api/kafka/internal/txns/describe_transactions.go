@@ -7,6 +7,7 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/txn"
+	"github.com/kcoord/kcoord/internal/model/entity"
 )
 
 // describeTransactions handles DescribeTransactions requests.
@@ -27,7 +28,7 @@ func describeTransactions(k *call.Call, req *kmsg.DescribeTransactionsRequest) e
 		}
 		return out
 	})
-	for i, id := range req.TransactionalIDs {
+	for i, id := range k.EachName(entity.Txn, req.TransactionalIDs, passed) {
 		if p, isPassed := passed[id]; isPassed {
 			k.CompletePart(i, p.Resp, p.Err)
 			continue
