@@ -78,7 +78,7 @@ func Open(o Options) *Broker {
 	}
 	b.topics.init(b)
 	b.listLog = o.Log.Sample(&zerolog.BurstSampler{Burst: 1, Period: time.Minute})
-	b.denials.log, b.denials.denied = o.Log, map[Right]map[resource]bool{}
+	b.denials.log, b.denials.denied = o.Log, map[Right]map[resource]time.Time{}
 	if o.HasNoClients {
 		b.denials.log = zerolog.Nop()
 	}

@@ -57,17 +57,20 @@ const WildcardWarning = "with allow.everyone.if.no.acl.found=true, an ACL on all
 const (
 	// retestInterval is the time between two tests of a denied right. Brokers log each denial.
 	retestInterval = 10 * time.Second
+	// maxDenialAge is how long a denial is reported after kcoord has last needed the right on that resource. An operator may deny
+	// a name on purpose, and that must not fail a check forever.
+	maxDenialAge = 5 * time.Minute
 	// maxDenied limits the resources that are remembered for each right.
 	maxDenied = 1000
 )
 
 // denials tracks the rights that brokers have denied to kcoord's account. A denial lasts until a broker allows the same right on
-// the same resource.
+// the same resource, or until maxDenialAge has passed.
 type denials struct {
 	log zerolog.Logger
 
 	mu     sync.Mutex
-	denied map[Right]map[resource]bool // the inner maps are never empty
+	denied map[Right]map[resource]time.Time // when each right was last needed; the inner maps are never empty
 }
 
 // resource is a topic, a group or a transactional id. The zero value stands for the cluster.
@@ -188,14 +191,19 @@ func (d *denials) record(r Right, on resource, code int16) {
 	switch {
 	case code == kerr.UnknownServerError.Code: // the authorizer itself may have failed
 	case code != r.on.denial.Code:
-		if delete(denied, on); len(denied) == 0 {
-			delete(d.denied, r)
-		}
+		d.forget(r, on)
 	case denied == nil:
-		d.denied[r] = map[resource]bool{on: true}
+		d.denied[r] = map[resource]time.Time{on: time.Now()}
 		d.logDenial(r, on)
-	case len(denied) < maxDenied:
-		denied[on] = true
+	case len(denied) < maxDenied || !denied[on].IsZero():
+		denied[on] = time.Now()
+	}
+}
+
+// REQUIRES: mu held.
+func (d *denials) forget(r Right, on resource) {
+	if delete(d.denied[r], on); len(d.denied[r]) == 0 {
+		delete(d.denied, r)
 	}
 }
 
@@ -214,17 +222,26 @@ func (d *denials) logDenial(r Right, on resource) {
 	e.Msg(r.describeDenial() + ": " + advice)
 }
 
-// resources returns the resources on which a right is denied.
-func (d *denials) resources(r Right) []resource {
+// recent forgets the old denials of a right, and returns the others.
+func (d *denials) recent(r Right) map[resource]time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.Collect(maps.Keys(d.denied[r]))
+	for on, neededAt := range d.denied[r] {
+		if time.Since(neededAt) >= maxDenialAge {
+			d.forget(r, on)
+		}
+	}
+	return maps.Clone(d.denied[r])
 }
 
-func (d *denials) has(r Right, on resource) bool {
+// endRetest reports whether a right is still denied. It restores the denial's time, because a test does not count as a need.
+func (d *denials) endRetest(r Right, on resource, neededAt time.Time) (isDenied bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.denied[r][on]
+	if _, isDenied = d.denied[r][on]; isDenied {
+		d.denied[r][on] = neededAt
+	}
+	return isDenied
 }
 
 // testRequests has a request for each right on named resources. The broker checks the right, and changes nothing.
@@ -262,13 +279,13 @@ func (b *Broker) retestRights(ctx context.Context) {
 func (b *Broker) retest(ctx context.Context, r Right) {
 	s, disconnect := b.Sender() // connects on its first request
 	defer disconnect()
-	for _, on := range b.denials.resources(r) {
+	for on, neededAt := range b.denials.recent(r) {
 		resp, err := s.Send(ctx, cluster.AnyBroker, testRequests[r](on))
 		if err != nil {
 			return
 		}
 		b.denials.observe(resp) // the sender observes only groups and transactional ids
-		if b.denials.has(r, on) {
+		if b.denials.endRetest(r, on, neededAt) {
 			return
 		}
 	}

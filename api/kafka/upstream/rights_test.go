@@ -95,9 +95,14 @@ func TestDeniedNameIsReportedUntilTheRepair(t *testing.T) {
 				b.with(func() { codes["a"], codes["b"] = denied, denied })
 				ask("a", "b")
 				b.with(func() { codes["b"] = 0 })
-				expectMissing(t, up, 6*time.Minute, tc.want)
+				expectMissing(t, up, 4*time.Minute, tc.want)
 				b.with(func() { codes["a"] = kerr.UnknownServerError.Code })
 				expectMissing(t, up, 10*time.Second, tc.want)
+
+				b.with(func() { codes["a"] = denied })
+				ask("a")
+				expectMissing(t, up, 4*time.Minute, tc.want)
+				expectMissing(t, up, 70*time.Second, "") // nothing has needed the name since
 			})
 		})
 	}
@@ -118,7 +123,7 @@ func TestDeniedTopicIsReportedUntilTheRepair(t *testing.T) {
 		up := b.open(t, Options{})
 		<-up.Ready()
 		_ = up.Topics().Ask(t.Context(), []string{"a"}, [][16]byte{id(1)})
-		expectMissing(t, up, 6*time.Minute, "Describe on some topics")
+		expectMissing(t, up, 4*time.Minute, "Describe on some topics")
 		b.with(func() { b.odd = nil })
 		expectMissing(t, up, 10*time.Second, "")
 	})
