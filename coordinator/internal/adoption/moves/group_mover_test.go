@@ -20,7 +20,7 @@ import (
 )
 
 func inWorld(t *testing.T, name string, test func(w *world)) {
-	t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(newWorld(t)) }) })
+	t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(newWorld(t, nil)) }) })
 }
 
 func (w *world) must(err error) {

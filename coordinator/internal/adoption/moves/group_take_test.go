@@ -177,7 +177,7 @@ func TestUnsentLeaveGroupDelaysNoGiveBack(t *testing.T) {
 
 func TestTakeChecksReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newWorld(t, nil)
 		w.must(outsider("g").commit(w.broker, 1))
 		w.kcoord.Close()
 		w.kcoord = w.open(coordinator.Options{

@@ -37,6 +37,8 @@ type world struct {
 	broker *coordinator.Node
 	config group.Config // for the next start of kcoord
 
+	txns *txnBrokers // nil unless both nodes also coordinate transactions
+
 	mu    sync.Mutex
 	fake  *clustertest.Broker
 	fault func(kmsg.Request) error // decides whether a request to the broker fails; may be nil
@@ -48,8 +50,8 @@ type world struct {
 
 var topicID = [16]byte{1}
 
-func newWorld(t *testing.T) *world {
-	w := &world{t: t, disk: memlog.New(coordinator.Index), space: diskspacetest.New(t.Context(), 1<<30), config: group.Config{
+func newWorld(t *testing.T, txns *txnBrokers) *world {
+	w := &world{t: t, txns: txns, disk: memlog.New(coordinator.Index), space: diskspacetest.New(t.Context(), 1<<30), config: group.Config{
 		LegacyTxnCommit:   group.AllowLegacy,
 		MaxSessionTimeout: time.Hour, MaxSize: 10, MetadataMaxChars: 4096, Retention: 3 * time.Hour, RetentionCheckInterval: time.Minute,
 		Consumer: group.ConsumerConfig{
@@ -74,6 +76,9 @@ func newWorld(t *testing.T) *world {
 func (w *world) open(o coordinator.Options) *coordinator.Node {
 	catalog := group.NewCatalog(1, []group.Topic{{Name: "t", ID: topicID, Partitions: 1}})
 	o.Shards, o.TxnShards, o.Group, o.Log, o.Catalog = 1, 1, w.config, zerolog.Nop(), func() *group.Catalog { return catalog }
+	if w.txns != nil {
+		o.ProducerIDs, o.Brokers, o.Txn = w.txns, w.txns, txnConfig
+	}
 	n, err := coordinator.Open(o)
 	if err != nil {
 		w.t.Fatal(err)
@@ -139,6 +144,9 @@ func (w *world) Send(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Respo
 		}
 	}
 	if resp := w.serveGroups(req); resp != nil {
+		return resp, nil
+	}
+	if resp := w.serveTxns(req); resp != nil {
 		return resp, nil
 	}
 	w.mu.Lock()
