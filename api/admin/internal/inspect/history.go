@@ -81,6 +81,20 @@ func (in *Inspector) Events(ctx context.Context, topics LogRanges, id string, q 
 // JudgedEvents returns the events that concern a group's offsets, as restore.Judge classifies them. It omits the periodic samples
 // of the offsets. If there are too many events and the argument until is not zero, it prefers the events up to that time.
 func (in *Inspector) JudgedEvents(ctx context.Context, brokers LogRanges, id string, until time.Time, patience time.Duration) (_ []history.Event, warnings []string, _ error) {
+	j, err := in.JudgedHistory(ctx, brokers, id, until, patience)
+	return j.Events, j.Warnings, err
+}
+
+// Judged is the result of JudgedHistory.
+type Judged struct {
+	Events   []history.Event
+	Warnings []string
+	// Current has the offsets that the group had at kcoord just before its events were read, in the field After.
+	Current []history.Change
+}
+
+// JudgedHistory is like JudgedEvents, but also returns the offsets that the events explain.
+func (in *Inspector) JudgedHistory(ctx context.Context, brokers LogRanges, id string, until time.Time, patience time.Duration) (j Judged, _ error) {
 	if n := in.Node(); n != nil && in.CheckCommits != nil {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		in.CheckCommits(ctx, n)
@@ -92,19 +106,20 @@ func (in *Inspector) JudgedEvents(ctx context.Context, brokers LogRanges, id str
 	}
 	events, err := ReadHistory(ctx, in.Node(), id, queries...)
 	if len(events) == 0 {
-		return nil, nil, err
+		return j, err
 	}
 	events, current := events[:len(events)-1], events[len(events)-1]
-	events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
+	j.Current = current.Changes
+	j.Events = restore.Judge(events, current, func(topics []string) map[entity.TopicPartition]history.Position {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		logs, err := brokers.SharedRanges(ctx, topics)
 		if err != nil {
-			warnings = []string{fmt.Sprintf("kcoord could not check all partitions for a jump over deleted records: %v", err)}
+			j.Warnings = []string{fmt.Sprintf("kcoord could not check all partitions for a jump over deleted records: %v", err)}
 		}
 		return LogStarts(logs, topics)
 	})
-	return events, warnings, nil
+	return j, nil
 }
 
 // LogStarts returns the first position of each partition of some topics.

@@ -44,6 +44,7 @@ type world struct {
 	topicID      [16]byte // of the next commits to kcoord
 	clientID     string   // if it is set, each commit to kcoord has it, and a new connection
 	connections  uint64
+	afterRead    func(id string) // is called after each read of a group's events; set it before a run
 
 	mu     sync.Mutex
 	broker *clustertest.Broker // nil if kcoord owns the groups
@@ -88,6 +89,9 @@ func (w *world) run(t *testing.T, at time.Duration, steps func()) {
 		o := coordinator.Options{
 			Backend: log, Shards: 2, TxnShards: 1, Log: zerolog.Nop(), History: coordinator.HistoryConfig{Enabled: !w.isHistoryOff},
 			Group: group.Config{MetadataMaxChars: 4096, Retention: 24 * time.Hour, RetentionCheckInterval: time.Hour},
+		}
+		if w.afterRead != nil {
+			o.Backend = observedBackend{log, w.afterRead}
 		}
 		if w.broker != nil {
 			o.Watch, o.Cluster = true, func() (cluster.Sender, func()) { return w, func() {} }

@@ -85,7 +85,10 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 		patience = planPatience
 	}
 	syncErr := pl.verify(ctx, id, patience)
-	if err := pl.addEvents(ctx, req, &f); err != nil {
+	readPauses := n.HistoryPauses
+	if kept := req.chosen.history; kept.explains(g) {
+		f.Events, readPauses = kept.events, func() ([]history.Event, error) { return kept.pauses, nil }
+	} else if err := pl.addEvents(ctx, req, &f); err != nil {
 		return nil, err
 	}
 	switch {
@@ -109,7 +112,7 @@ func (pl *Planner) planFor(ctx context.Context, req *Restore, g *inspect.Group) 
 	if g.IsAtBroker && !req.isOneOfMany {
 		f.Warnings = append(f.Warnings, inspect.SampledWarning(n)...)
 	}
-	if err := pl.addSharedHistory(id, &f); err != nil {
+	if err := pl.addSharedHistory(id, &f, readPauses); err != nil {
 		return nil, inspect.HistoryStatus(ctx, err)
 	}
 	f.startAdvice = func(after time.Time) string { return pl.startAdvice(ctx, req, g, after) }
@@ -163,12 +166,12 @@ func (pl *Planner) addEvents(ctx context.Context, req *Restore, f *restoreFacts)
 }
 
 // addSharedHistory reads the parts of the history that belong to no single group.
-func (pl *Planner) addSharedHistory(id string, f *restoreFacts) error {
+func (pl *Planner) addSharedHistory(id string, f *restoreFacts, readPauses func() ([]history.Event, error)) error {
 	if len(f.Events) == 0 {
 		return nil
 	}
 	n := pl.Inspector.Node()
-	pauses, err := n.HistoryPauses()
+	pauses, err := readPauses()
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,7 @@ type chosenChanges struct {
 	// isDoubtful means that one of these changes may be a consumer's ordinary commit, and so may all other changes in its batch.
 	// A batch consists of changes that follow each other closely: see restore.Batches.
 	isDoubtful bool
+	history    *keptHistory // nil if the plan must read the group's history again
 }
 
 // chooseChanges decides which changes an undo of many groups reverses. Changes that follow each other closely form a batch. So
@@ -74,7 +75,7 @@ func (pl *Planner) chooseChanges(ctx context.Context, req *RestoreMany, ids []st
 		for _, c := range b.Changes {
 			if c.IsSelected {
 				earlier := chosen[c.Group]
-				chosen[c.Group] = chosenChanges{append(earlier.times, c.At), earlier.isDoubtful || isDoubtful}
+				chosen[c.Group] = chosenChanges{append(earlier.times, c.At), earlier.isDoubtful || isDoubtful, h.kept[c.Group]}
 			}
 		}
 	}
@@ -98,6 +99,9 @@ type manyHistories struct {
 	gapEnds map[string]time.Time // by selected group: when the latest period that its history does not cover has ended
 	denied  []deniedRemoval
 	clock   restore.Clock // gets only the events of the selected groups
+
+	kept        map[string]*keptHistory // by selected group
+	keptChanges int                     // the size of kept: see maxKeptChanges
 }
 
 func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []string, report func(Report) error) (*manyHistories, error) {
@@ -106,17 +110,17 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 		return nil, inspect.HistoryStatus(ctx, err)
 	}
 	var mu sync.Mutex
-	h := &manyHistories{gapEnds: map[string]time.Time{}}
+	h := &manyHistories{gapEnds: map[string]time.Time{}, kept: map[string]*keptHistory{}}
 	topics := pl.cachedTopics(ctx)
 	progress := Report{Step: "reading the history", Total: len(ids)}
 	var byGroup [][]restore.GroupChange
 	for some := range slices.Chunk(ids, groupsAtOnce) {
 		changes, err := concurrently(some, func(id string) ([]restore.GroupChange, error) {
-			events, _, err := pl.Inspector.JudgedEvents(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // ignore the warnings: each group's plan reports them
+			judged, err := pl.Inspector.JudgedHistory(ctx, pl.Broker, id, time.Time{}, pl.Broker.Timeout) // ignore the warnings: each group's plan reports them
 			if err != nil {
 				return nil, err
 			}
-			isSelected := req.selects(id)
+			events, isSelected := judged.Events, req.selects(id)
 			if isSelected {
 				removed, err := findRemovals(events, topics)
 				if err != nil {
@@ -126,6 +130,7 @@ func (pl *Planner) readChanges(ctx context.Context, req *RestoreMany, ids []stri
 				mu.Lock()
 				defer mu.Unlock()
 				h.addTimes(id, slices.Insert(slices.Clip(events), 0, pauses...), req.Until)
+				h.keep(id, judged, pauses)
 				h.denied = append(h.denied, removed.deniedOf(id, req)...)
 			}
 			return restore.ChangesOf(id, events, func(p restore.Partition) bool { return isSelected && req.Each.Partitions.Has(p.Topic, p.Number) }), nil
