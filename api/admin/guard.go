@@ -14,6 +14,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/internal/inprocess"
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
 	"github.com/kcoord/kcoord/api/audit"
+	"github.com/kcoord/kcoord/api/internal/stacks"
 	"github.com/kcoord/kcoord/internal/panics"
 )
 
@@ -58,6 +59,7 @@ func (g guard) RegisterService(desc *grpc.ServiceDesc, service any) {
 
 func (g guard) handler(method string, serve func(grpc.ServerStream) error) grpc.StreamHandler {
 	return func(_ any, stream grpc.ServerStream) error {
+		stacks.Grow()
 		call := &guardedCall{ServerStream: stream, ctx: stream.Context(), isChange: !readMethods[method]}
 		err := panics.Try(func() error { return g.run(call, serve) })
 		if errors.Is(err, panics.ErrRecovered) {

@@ -60,7 +60,6 @@ const smallLines = 200
 var smallPackages = map[string]string{
 	"api/admin/internal/inprocess":     "it is a transport for any gRPC service, and knows nothing of kcoord",
 	"api/kafka/internal/featureupdate": "like other handlers, it must not see the fields of a connection",
-	"api/kafka/internal/stacks":        "it owns coroutines, and knows nothing of connections",
 	"cmd/internal/server/processlog":   "it owns the process's stderr",
 	"storage/internal/compactions":     "it has its own state, which pebble's goroutines share",
 	"storage/internal/directio":        "it is a file with its own buffer, and only Linux has it",

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/internal/stacks"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/internal/extras/lag"
 	"github.com/kcoord/kcoord/internal/extras/lag/diagnosis"
@@ -263,6 +264,7 @@ func (t *Tracker) readQueued(ctx context.Context, m *term, known lag.Ranges) (ha
 	reading.SetLimit(readers)
 	for _, g := range batch {
 		reading.Go(func() error {
+			stacks.Grow()
 			err := panics.Try(func() error { return t.read(ctx, m, g, logs) })
 			if errors.Is(err, panics.ErrRecovered) {
 				t.setResult(m, g.id, unread)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/internal/inspect"
+	"github.com/kcoord/kcoord/api/internal/stacks"
 	"github.com/kcoord/kcoord/coordinator"
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/extras/lag"
@@ -244,6 +245,7 @@ func concurrently[T any](ids []string, f func(id string) (T, error)) ([]T, error
 	var calls errgroup.Group
 	for i, id := range ids {
 		calls.Go(func() error {
+			stacks.Grow()
 			return panics.Try(func() (err error) {
 				results[i], err = f(id)
 				return err

@@ -1,4 +1,4 @@
-// Package stacks lends large stacks to goroutines that mostly wait.
+// Package stacks lends large stacks to goroutines that mostly wait, and grows the stacks of short-lived goroutines cheaply.
 //
 // A request grows its goroutine's stack to 16 KiB. With thousands of connections, these stacks would take more memory than
 // the groups. A borrowed stack belongs to a coroutine, because switching to one does not involve Go's scheduler.
