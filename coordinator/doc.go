@@ -3,7 +3,7 @@
 //
 // Shards never call each other. An operation that involves several of them, such as a commit within a transaction, is a
 // sequence of requests. Each one is durable before the next begins, so that a crash cannot leave an operation half
-// done. The lazy records of a transaction only keep their order: see below.
+// done. The exception is the end of a transaction: see Lazy records.
 //
 // # Owners
 //

@@ -203,7 +203,7 @@ func checkRecords(p *adminpb.AbortPlan, answered map[entity.TopicPartition]bool)
 // its input partitions to another producer. The other producer writes the same records, so a commit would duplicate them.
 func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *adminpb.AbortPlan) error {
 	refuse := func(reason string) error {
-		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q cannot be committed, because %s: its input would be processed twice, so abort it",
+		return status.Errorf(codes.FailedPrecondition, "the transaction of transactional id %q cannot be committed, because %s: its input could be processed twice, so abort it",
 			x.TransactionalID, reason)
 	}
 	events, err := txnHistory{Node: t.inspector.Node()}.Of(ctx, x.TransactionalID, x.Events)
@@ -221,7 +221,8 @@ func (t *transactions) checkOffsets(ctx context.Context, x txn.Explanation, p *a
 	// before it sends offsets. So look for a partition of that topic that is in the transaction but has received no offsets.
 	//
 	// One such case is harmless. With transaction version 1, a commit to one of the broker's groups also adds a shard of kcoord
-	// to the transaction, and that shard gets no offsets.
+	// to the transaction, and that shard gets no offsets. After a restart, a shard that was only presumed looks the same as one
+	// that has refused. It is treated as a refusal, because otherwise a zombie's transaction could be committed.
 	groups, err := t.groupsByShard(ctx, x)
 	if err != nil {
 		return err

@@ -9,12 +9,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/rs/zerolog"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/coordinator/group"
@@ -50,7 +52,9 @@ func (a fakeAccount) Coordinator(_ context.Context, name entity.Name, req kmsg.R
 
 func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
 	if o.batches != nil {
-		o.batches <- len(questions)
+		if o.batches <- len(questions); len(questions) > ownership.QuestionsAtOnce {
+			time.Sleep(call.RenewOwnersAfter) // so many names take a while
+		}
 	}
 	for _, q := range questions {
 		if q.MayCreate {

@@ -60,7 +60,7 @@ func runningProblems(planned config.Config, status *adminpb.DescribeStatusRespon
 }
 
 // levelOf returns Fail for a failed check of this node. A denied right is only a warning: the server notices a repair only
-// after some seconds, and package check tests the rights again.
+// later, and package check tests the rights again.
 func levelOf(p *adminpb.Problem, own *adminpb.NodeCondition) check.Level {
 	isOwn := slices.ContainsFunc(own.GetFailedChecks(), func(f *adminpb.FailedCheck) bool { return health.CheckText(f) == p.GetText() })
 	if isOwn && p.GetKind() != health.RightCheck {

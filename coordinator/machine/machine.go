@@ -5,7 +5,7 @@
 // the state that records restore. Only Apply changes it. The shard applies the records of a step immediately, and
 // releases its replies and effects when everything that was applied so far is durable. So a machine does not depend on
 // the disk. A crash cannot undo anything that a reply reported, because Apply restores the hard state from the durable
-// records.
+// records. Only shard.DoLazily replies earlier, and that reply never leaves the node.
 //
 // A machine is deterministic: it gets the time as an argument and randomness from a given source, and does not depend
 // on the order of maps.

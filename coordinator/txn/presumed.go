@@ -10,9 +10,9 @@ import (
 // also lists the shards of groups that the producer's previous commit had. Adding such a presumed partition needs no record, and
 // so no sync. Until the producer adds it, the partition accepts no offsets, shows in no description, and gets no marker.
 //
-// Only memory knows whether the producer has added a presumed partition. After a restart or an election it counts as added,
-// because it may hold acknowledged offsets. Its marker changes nothing if it has none. The record is an ordinary one of Kafka, so
-// earlier releases read it in the same way.
+// Only memory knows whether the producer has added a presumed partition. Once the shard has read its log again, as after a restart,
+// an election or a restore, the partition counts as added, because it may hold acknowledged offsets. Its marker changes nothing
+// if it has none. The record is an ordinary one of Kafka, so earlier releases read it in the same way.
 //
 // Partitions at the brokers are never presumed. After a restore, kcoord compares the logged ones with the brokers to recognize a
 // partial commit or a lost decision. A partition that was perhaps added would spoil that evidence. It could also accept a late

@@ -65,7 +65,7 @@ const (
 )
 
 // denials tracks the rights that brokers have denied to kcoord's account. A denial lasts until a broker allows the same right on
-// the same resource, or until maxDenialAge has passed.
+// the same resource. A denial on a named resource is also tested again, and ends after maxDenialAge.
 type denials struct {
 	log zerolog.Logger
 

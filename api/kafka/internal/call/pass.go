@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 	"math/rand/v2"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -189,12 +190,16 @@ func PassBatch[T any](k *Call, kind entity.Kind, names []string, forward func(na
 	return parts
 }
 
+// RenewOwnersAfter is the age of a request from which EachName looks owners up again. Before that, nearly all answers that
+// PassAll has got are still valid.
+const RenewOwnersAfter = 250 * time.Millisecond
+
 // EachName iterates over the ids of a batched request, for a handler that sends each of them to its shard. The argument passed
 // has the ids that kcoord must not handle. See ownership.WithOwners.
 func (k *Call) EachName(kind entity.Kind, ids []string, passed map[string]Part) iter.Seq2[int, string] {
 	needsOwner := func(name entity.Name) bool {
 		_, isPassed := passed[name.ID]
-		return !isPassed && !k.Conn.Owns(name)
+		return !isPassed && time.Since(k.Began) >= RenewOwnersAfter && !k.Conn.Owns(name)
 	}
 	return ownership.WithOwners(kind, ids, needsOwner, func(questions []Question) { k.Conn.Owners(questions) })
 }
