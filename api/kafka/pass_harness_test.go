@@ -52,7 +52,8 @@ func (a fakeAccount) Coordinator(_ context.Context, name entity.Name, req kmsg.R
 
 func (o *namedOwners) Owners(_ context.Context, questions []ownership.Question) (answers []ownership.Answer) {
 	if o.batches != nil {
-		if o.batches <- len(questions); len(questions) > ownership.QuestionsAtOnce {
+		o.batches <- len(questions)
+		if len(questions) > ownership.QuestionsAtOnce {
 			time.Sleep(call.RenewOwnersAfter) // so many names take a while
 		}
 	}

@@ -202,7 +202,8 @@ func (d *denials) record(r Right, on resource, code int16) {
 
 // REQUIRES: mu held.
 func (d *denials) forget(r Right, on resource) {
-	if delete(d.denied[r], on); len(d.denied[r]) == 0 {
+	delete(d.denied[r], on)
+	if len(d.denied[r]) == 0 {
 		delete(d.denied, r)
 	}
 }
