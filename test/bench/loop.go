@@ -34,7 +34,7 @@ func (b *bench) loop() {
 	}
 	b.common = rig.Settings{"connections.max.idle.ms": "86400000"} // a cluster's clients wait while the other warms up
 	clusters := []*replicatedCluster{b.startReplicated(kafkaAlone, false), b.startReplicated(onAllBrokers, false)}
-	b.compareLoops("Exactly-once loop", clusters, b.warmup)
+	b.compareLoops(clusters, load{name: "Exactly-once loop", warmup: b.warmup, awaitsCompilers: true})
 
 	quorum := clusters[1].site.Kcoord
 	for _, n := range quorum.Nodes {
@@ -42,11 +42,11 @@ func (b *bench) loop() {
 		n.Wrapper = slowDisk
 		quorum.Start()
 	}
-	b.compareLoops("Each sync takes 2 ms more", clusters, b.warmup/6)
+	b.compareLoops(clusters, load{name: "Each sync takes 2 ms more", warmup: b.warmup / 3})
 }
 
-// compareLoops connects new producers, and prints one table.
-func (b *bench) compareLoops(title string, clusters []*replicatedCluster, warmup time.Duration) {
+// compareLoops connects new producers, and prints one table. The load sets the table's title and the warm-up.
+func (b *bench) compareLoops(clusters []*replicatedCluster, l load) {
 	var servers []*server
 	var producers []map[rig.TransactionVersion][]*loopProducer
 	prefix := b.newName() // both clusters get the same ids, and so the same coordinators
@@ -55,11 +55,11 @@ func (b *bench) compareLoops(title string, clusters []*replicatedCluster, warmup
 		b.checkServer(c.server, each(slices.Concat(v1, v2), (*loopProducer).commit)) // no measured transaction is a producer's first
 		// Both versions run at once, so that neither makes the JVM discard the other's compiled code.
 		mixed := loopsOf(slices.Concat(v1[:txnProducers/2], v2[:txnProducers/2]))
-		b.warmUp(c.server, mixed, load{name: title, warmup: warmup, awaitsCompilers: true})
+		b.warmUp(c.server, mixed, l)
 		servers, producers = append(servers, c.server), append(producers, map[rig.TransactionVersion][]*loopProducer{rig.V1: v1, rig.V2: v2})
 	}
 	results := comparisonOf(servers)
-	results.title = title
+	results.title = l.name
 	for _, version := range txnVersions {
 		for _, count := range []int{txnProducers, 1} {
 			b.takeLoopRounds(results, clusters, version, [][]*loopProducer{producers[0][version][:count], producers[1][version][:count]})
