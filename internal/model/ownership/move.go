@@ -46,6 +46,8 @@ type Move struct {
 	IsResumed bool `json:"-"`
 	// IsRetried is true if the previous attempt at this phase has failed.
 	IsRetried bool `json:"-"`
+	// YieldsToCommits makes the first phase fail with ErrCommitInFlight while the broker has not answered a transactional commit.
+	YieldsToCommits bool `json:"-"`
 }
 
 // Record returns the key and the value of the record that logs the move of a group or transactional id.

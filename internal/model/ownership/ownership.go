@@ -132,6 +132,9 @@ var (
 	ErrHeld     = errors.New("this group or transactional id is being moved, or compared with the broker after a restore")
 )
 
+// ErrCommitInFlight means that a move has not begun: see Move.YieldsToCommits.
+var ErrCommitInFlight = errors.New("a transactional commit is on its way to the broker")
+
 // ErrOwnsNames means that a node cannot use a log in watch-only mode, because the log has groups or transactional ids that kcoord
 // coordinates.
 var ErrOwnsNames = errors.New("kcoord coordinates names in this folder")

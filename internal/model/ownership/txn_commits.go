@@ -75,6 +75,10 @@ func appendCommit(list []passedCommit, commit passedCommit) []passedCommit {
 	return append(list, commit)
 }
 
+func (s *State) hasCommitInFlight() bool {
+	return s.outside != nil && s.outside.commits != nil && len(s.outside.commits.inFlight) > 0
+}
+
 // TxnCommits summarizes the group's transactional commits that kcoord has forwarded to the broker. The result is zero unless the
 // broker owns the group.
 func (s *State) TxnCommits() (seen TxnCommits) {

@@ -38,9 +38,11 @@ const (
 	// The watcher records the history of the broker's groups, and a group's move waits for it to catch up. maxFirstRead limits
 	// that wait before the move begins. maxWatch limits it while the move delays the group's requests.
 	maxFirstRead, maxWatch = 10 * time.Second, 250 * time.Millisecond
-	// maxAttempts limits how often one command tries to take over a group, because each attempt delays the group's requests. One
-	// attempt is not always enough. If a TxnOffsetCommit is in flight when an attempt begins, the producer gets no response. Its
-	// offsets then stay pending, and the attempt fails.
+	// If a TxnOffsetCommit is in flight when an attempt to take a group begins, the producer gets no response. Its offsets then
+	// stay pending, and the attempt fails. So an attempt waits up to maxYield for a moment without such a request. The limit is
+	// needed because the commits of many producers may always overlap, and because a follower may never report a response.
+	maxYield = time.Second
+	// maxAttempts limits how often one command tries to take over a group, because each attempt delays the group's requests.
 	maxAttempts = 5
 	// maxRelease is how long kcoord keeps trying to remove a group's members at the broker after it has taken over the group.
 	// After this time, most of their sessions have expired anyway.
@@ -270,7 +272,13 @@ func (t *taking) take(ctx context.Context, rep Report, mayRepeat bool) error {
 		defer m.mu.Unlock()
 		delete(m.takes, rep.Name)
 	}()
-	return m.move(ctx, rep, ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}, mayRepeat, t.reporter)
+	first := ownership.Move{To: ownership.Kcoord, Phase: copying, Serves: ownership.Nobody}
+	for began := time.Now(); ; time.Sleep(time.Millisecond) { // move fails once ctx has ended
+		first.YieldsToCommits = time.Since(began) < maxYield
+		if err := m.move(ctx, rep, first, mayRepeat, t.reporter); !errors.Is(err, ownership.ErrCommitInFlight) {
+			return err
+		}
+	}
 }
 
 // copy is the phase that stores the broker's group in kcoord's log. If that fails, the move is undone rather than retried,

@@ -1,8 +1,10 @@
 package moves_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -109,5 +111,50 @@ func TestTakeOfStoppedGroups(t *testing.T) {
 		w.expectOwner(w.broker, 5)
 		expect(forceTake, false, "exempt:unchanged g:moved plain:unchanged")
 		w.expectOwner(w.kcoord, 5)
+	})
+}
+
+// TestTakeOfABusyTransactionalGroup has a producer whose TxnOffsetCommit is nearly always at the broker.
+func TestTakeOfABusyTransactionalGroup(t *testing.T) {
+	inWorld(t, "busy", func(w *world) {
+		m := w.runningAtBroker(true)
+		w.owner("g", m.id)
+		var committed int64
+		var producing sync.WaitGroup
+		ask := func(p *history.Passage) ownership.Answer {
+			return w.kcoord.Owners(w.t.Context(), []ownership.Question{{Name: entity.Name{ID: "g"}, Passage: p}})[0]
+		}
+		ctx, stop := context.WithCancel(w.t.Context())
+		producing.Go(func() {
+			for ctx.Err() == nil {
+				p := &history.Passage{ID: 1, By: history.Actor{TransactionalID: "x", MemberID: m.id}}
+				before := ask(p)
+				if before.Owner != ownership.Broker {
+					return
+				}
+				commitInTxn(w.broker, "g", committed+1)
+				time.Sleep(100 * time.Millisecond)
+				if after := ask(p.Answered(true)); after.Stamp != before.Stamp {
+					w.t.Error("the take has interrupted a commit")
+				}
+				endTxn(w.broker, true)
+				committed++
+				time.Sleep(2 * time.Millisecond)
+			}
+		})
+		time.Sleep(250 * time.Millisecond)
+		w.expect(take, "moved")
+		stop()
+		producing.Wait()
+		if got := offsetAt(w.kcoord, "g"); got != committed {
+			w.t.Errorf("the offset is %d, want %d", got, committed)
+		}
+	})
+	inWorld(t, "the outcome is never reported", func(w *world) {
+		m := w.runningAtBroker(true)
+		w.owner("g", m.id)
+		p := &history.Passage{ID: 1, By: history.Actor{TransactionalID: "x", MemberID: m.id}}
+		w.kcoord.Owners(w.t.Context(), []ownership.Question{{Name: entity.Name{ID: "g"}, Passage: p}})
+		w.expect(take, "moved")
 	})
 }
