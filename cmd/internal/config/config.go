@@ -97,6 +97,8 @@ type Config struct {
 	Ignored []string
 	// propertiesFile is the path of the properties file, or "". Only Load sets it.
 	propertiesFile string
+	// providers have resolved the placeholders of that file.
+	providers *providers
 	// moveFile is where kcoord init puts the lines that the broker gets after those of propertiesFile. The file may not exist.
 	moveFile string
 	// Unsupported lists keys that were set but that kcoord does not use yet.
@@ -160,7 +162,7 @@ func Load(sources Sources) (Config, error) {
 }
 
 func (sources Sources) load(files textReader) (Config, error) {
-	all, client, propertiesFile, err := sources.settings(files)
+	all, client, properties, err := sources.settings(files)
 	if err != nil {
 		return Config{}, err
 	}
@@ -205,7 +207,7 @@ func (sources Sources) load(files textReader) (Config, error) {
 			return Config{}, client.explainError(err)
 		}
 	}
-	c.propertiesFile, c.moveFile = propertiesFile, filepath.Join(filepath.Dir(sources.YAML), MoveFile)
+	c.propertiesFile, c.providers, c.moveFile = properties.Name, &properties.providers, filepath.Join(filepath.Dir(sources.YAML), MoveFile)
 	c.Ignored, c.Unsupported = slices.Sorted(slices.Values(rest.ignored)), slices.Compact(slices.Sorted(slices.Values(unsupported)))
 	c.Warnings = slices.Concat(c.Warnings, rest.warnings, client.warnings, warnOfAdminVariable(all))
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
@@ -245,12 +247,12 @@ func newConfig(settings map[string]Setting, watchesOnly bool) (Config, error) {
 }
 
 // settings returns the settings of all sources. Later ones override earlier ones.
-func (sources Sources) settings(files textReader) (all []Setting, client clientFile, propertiesFile string, _ error) {
+func (sources Sources) settings(files textReader) (all []Setting, client clientFile, file PropertiesFile, _ error) {
 	env := fromEnv(sources.Env)
 	byEnv, env := take(env, "config")
 	yaml, err := readFirst(files.readYAML, Setting{Key: "config", Value: sources.YAML, Source: "as --config"}, byEnv)
 	if err != nil {
-		return nil, client, "", err
+		return nil, client, file, err
 	}
 	byYAML, yaml := take(yaml, "properties")
 	byEnv, env = take(env, "properties")
@@ -260,21 +262,27 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 			referenced[key] = true
 		}
 	}
-	read := func(file string) ([]Setting, error) {
-		propertiesFile = file
-		return files.readProperties(file, sources.Env, func(key string) bool {
-			return IsReadFromProperties(key) || referenced[key]
-		})
+	read := func(name string) ([]Setting, error) {
+		file.Name = name
+		f, err := files.openProperties(name, sources.Env)
+		if err != nil {
+			return nil, err
+		}
+		file = *f
+		return file.settings(func(key string) bool { return IsReadFromProperties(key) || referenced[key] }), nil
 	}
 	properties, err := readFirst(read, Setting{Key: "properties", Value: sources.Properties, Source: "as --properties"}, byEnv, byYAML)
 	if err != nil && !sources.MayLackProperties {
-		return nil, client, "", err
+		return nil, client, file, err
 	}
 	followReferences(yaml, properties)
+	properties = slices.DeleteFunc(properties, func(s Setting) bool { // a key that exists only for a reference may have any name
+		return referenced[s.Key] && !IsReadFromProperties(s.Key) && !isBrokerKey(s.Key)
+	})
 	if sources.CommandConfig != "" {
 		client, err = readClientFile(sources.CommandConfig, accountKeysIn(slices.Concat(properties, yaml, env, sources.Flags)))
 		if err != nil {
-			return nil, client, "", err
+			return nil, client, file, err
 		}
 	} else if isClientFile(properties) {
 		client.warnings = []string{misplacedClientFile(cmp.Or(sources.Properties, byEnv.Value, byYAML.Value), "--properties")}
@@ -289,7 +297,7 @@ func (sources Sources) settings(files textReader) (all []Setting, client clientF
 			all = append(all, expandHome(s))
 		}
 	}
-	return all, client, propertiesFile, nil
+	return all, client, file, nil
 }
 
 // readFirst reads the first file that one of the settings names.

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -39,7 +40,7 @@ func (r textReader) openProperties(file string, environ []string) (*PropertiesFi
 	}
 	p := providers{
 		textReader: r, file: map[string]string{}, environ: environ,
-		parsed: map[string]map[string]string{}, allowlists: map[string]*topicregex.Regex{},
+		parsed: map[string]map[string]string{}, opened: map[string]string{}, allowlists: map[string]*topicregex.Regex{},
 	}
 	for _, e := range entries {
 		p.file[e.Key] = e.Value
@@ -67,16 +68,22 @@ func (f *PropertiesFile) Resolve(e properties.Entry) (value string, isFromVariab
 }
 
 // ProviderFiles returns the files that the config providers have read so far.
-func (f *PropertiesFile) ProviderFiles() []string { return f.providers.opened }
+func (f *PropertiesFile) ProviderFiles() []string {
+	return slices.Sorted(maps.Keys(f.providers.opened))
+}
 
-// readProperties returns the settings of a file. It checks the encoding and resolves placeholders only for the keys that
-// isUsed selects, so that kcoord opens none of the broker's other secrets.
+// readProperties opens a file, and returns its settings.
 func (r textReader) readProperties(file string, environ []string, isUsed func(key string) bool) ([]Setting, error) {
 	f, err := r.openProperties(file, environ)
 	if err != nil {
 		return nil, err
 	}
-	var all []Setting
+	return f.settings(isUsed), nil
+}
+
+// settings returns the settings of the file. It checks the encoding and resolves placeholders only for the keys that isUsed
+// selects, so that kcoord opens none of the broker's other secrets.
+func (f *PropertiesFile) settings(isUsed func(key string) bool) (all []Setting) {
 	for _, e := range f.Entries {
 		if e.Key == providersKey || strings.HasPrefix(e.Key, providersKey+".") {
 			continue
@@ -87,7 +94,7 @@ func (r textReader) readProperties(file string, environ []string, isUsed func(ke
 		}
 		all = append(all, s)
 	}
-	return all, nil
+	return all
 }
 
 // Reference returns the placeholder with which a setting in YAML takes its value from a key of the properties file.

@@ -26,8 +26,8 @@ type providers struct {
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
 	size    int                          // the bytes of the files read and the values inserted so far; limited by maxProvidedBytes
 
-	opened    []string // the files that placeholders have named
-	variables int      // how many placeholders have named a variable
+	opened    map[string]string // the text of each file that placeholders have named
+	variables int               // how many placeholders have named a variable
 
 	allowlists     map[string]*topicregex.Regex // the compiled patterns, by the key that sets each
 	allowlistsSize int
@@ -168,8 +168,18 @@ func (p *providers) read(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p.opened = append(p.opened, file)
+	p.opened[file] = text
 	return text, p.count(text)
+}
+
+// hasChangedFile reports whether a file that the providers have read has another text now, or can no longer be read.
+func (p *providers) hasChangedFile() bool {
+	for file, before := range p.opened {
+		if text, err := p.readText(file); err != nil || text != before {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *providers) count(text string) error {

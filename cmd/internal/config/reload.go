@@ -39,6 +39,31 @@ func (c Change) String() string {
 // Reload compares the current settings c with newly read ones. It returns c with those changes that do not need a
 // restart, and a list of all changes.
 func (c Config) Reload(next Config) (Config, []Change) {
+	running, changes := c.reload(next, func(*Key) bool { return true })
+	running.Ignored, running.Unsupported, running.Warnings = next.Ignored, next.Unsupported, next.Warnings
+	return running, changes
+}
+
+// HasStaleSecrets reports whether the account may have a new secret, because a file of a config provider has changed.
+func (c Config) HasStaleSecrets() bool {
+	for key, s := range c.settings {
+		if k, _ := findKey(key); s.written != "" && k.isAccountSecret() {
+			return c.providers.hasChangedFile()
+		}
+	}
+	return false
+}
+
+// ReloadSecrets is like Reload, but ignores all settings other than the account's secrets.
+func (c Config) ReloadSecrets(next Config) (Config, []Change) {
+	running, changes := c.reload(next, (*Key).isAccountSecret)
+	running.Ignored, running.Unsupported, running.Warnings = c.Ignored, c.Unsupported, c.Warnings
+	return running, changes
+}
+
+func (k *Key) isAccountSecret() bool { return k.Secret && k.Reloads }
+
+func (c Config) reload(next Config, isSelected func(*Key) bool) (Config, []Change) {
 	merged := map[string]Setting{}
 	var changes []Change
 	keys := c.Keys()
@@ -50,10 +75,10 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	keepsUsers := c.hasSameUsers(next)
 	for _, key := range keys {
 		k, _ := findKey(key)
-		reloads := k.Reloads && (keepsUsers || !k.Secret) && c.hasListenerOf(key)
+		reloads := isSelected(k) && k.Reloads && (keepsUsers || !k.Secret) && c.hasListenerOf(key)
 		was, is := c.setting(key), next.setting(key)
 		followed, follows := k.canFollow() && c.IsDefault(key), k.canFollow() && next.IsDefault(key)
-		if k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && followed != follows {
+		if isSelected(k) && (k.canonical(was.Value) != k.canonical(is.Value) || k.Reloads && followed != follows) {
 			changes = append(changes, Change{cmp.Or(is.clientKey, was.clientKey, key), k.shown(was.Value), k.shown(is.Value), is.Source, reloads, followed, follows})
 		}
 		from := c.settings
@@ -68,7 +93,7 @@ func (c Config) Reload(next Config) (Config, []Change) {
 	if err != nil {
 		panic(fmt.Sprintf("config: the reloaded settings are invalid: %v", err))
 	}
-	running.Ignored, running.Unsupported, running.Warnings = next.Ignored, next.Unsupported, next.Warnings
+	running.providers = next.providers
 	return running, changes
 }
 

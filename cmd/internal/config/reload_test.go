@@ -120,3 +120,35 @@ func TestReloadAppliesOnlyTheSecretsOfTheSameUser(t *testing.T) {
 		}
 	}
 }
+
+func TestReloadSecrets(t *testing.T) {
+	dir := t.TempDir()
+	write(t, dir, "password", "first\n")
+	write(t, dir, "a.properties", "config.providers=dir\nconfig.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider\n"+
+		"group.max.size=1\nlog.format=json\nany.name=${dir:"+dir+":password}\n")
+	const settings = "properties: a.properties\nupstream.sasl.password: ${properties:any.name}\n"
+	sources := Sources{YAML: write(t, dir, "kcoord.yaml", settings+"upstream.sasl.username: a\n")}
+	before := load(t, sources)
+	if before.HasStaleSecrets() || before.Account.SASL.Password != "first" || before.Ignored != nil {
+		t.Fatalf("%+v", before)
+	}
+
+	write(t, dir, "kcoord.yaml", settings+"upstream.sasl.username: a\ngroup.max.size: 2\nnode.id: 3\n")
+	if before.HasStaleSecrets() {
+		t.Error("a change of the settings makes the secrets stale")
+	}
+	write(t, dir, "password", "second")
+	current, changes := before.ReloadSecrets(load(t, sources))
+	if !before.HasStaleSecrets() || current.HasStaleSecrets() {
+		t.Errorf("the secrets are stale before the reload: %t, and after it: %t", before.HasStaleSecrets(), current.HasStaleSecrets())
+	}
+	if current.Account.SASL.Password != "second" || current.Group.MaxSize != 1 || len(changes) != 1 || !changes[0].Effective {
+		t.Errorf("%+v\n%v", current, changes)
+	}
+
+	write(t, dir, "kcoord.yaml", settings+"upstream.sasl.username: b\n")
+	write(t, dir, "password", "of b")
+	if current, changes = current.ReloadSecrets(load(t, sources)); current.Account.SASL.Password != "second" || len(changes) != 1 || changes[0].Effective {
+		t.Errorf("the account has got the password of another user: %v", changes)
+	}
+}

@@ -10,7 +10,7 @@ import (
 // The kinds of the checks that a server repeats while it runs.
 const (
 	BrokerSettingsCheck = "broker-settings" // a taken port does not behave as the broker's
-	StoreCheck          = "store"           // a key store, a trust store or the file of tokens cannot be read again
+	StoreCheck          = "store"           // a key store, a trust store, the account's password or the file of tokens cannot be read again
 	VerificationCheck   = "verification"    // the brokers verify transactions without kcoord
 	RightCheck          = "right"           // kcoord's account lacks a right
 )

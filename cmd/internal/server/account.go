@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"maps"
 	"slices"
 
@@ -47,6 +48,7 @@ func (s *server) openLogin(listener string) (sasl.Mechanism, error) {
 func (s *server) keepLogin(listener string, m sasl.Mechanism) *upstream.Login {
 	if s.logins == nil {
 		s.logins = logins{}
+		s.watched = append(s.watched, &watchedFiles{setting: "upstream.sasl.*", reload: s.reloadSecrets, afterError: "the account keeps its previous secret"})
 	}
 	if s.logins[listener] == nil {
 		log := s.log
@@ -56,6 +58,28 @@ func (s *server) keepLogin(listener string, m sasl.Mechanism) *upstream.Login {
 		s.logins[listener] = upstream.NewLogin(m, log)
 	}
 	return s.logins[listener]
+}
+
+// reloadSecrets applies the account's secrets if their files have changed, as when Kubernetes renews a Secret. Other changes of
+// the settings wait for a reload.
+func (s *server) reloadSecrets() (changed bool, _ error) {
+	previous := s.currentConfig()
+	if !previous.HasStaleSecrets() {
+		return false, nil
+	}
+	next, err := s.load()
+	if err != nil {
+		return false, err
+	}
+	current, changes := previous.ReloadSecrets(next)
+	if slices.ContainsFunc(changes, func(c config.Change) bool { return !c.Effective }) {
+		return false, errors.New("the user, the mechanism or the listeners have changed too: restart kcoord")
+	}
+	if err := s.logins.update(previous, current); err != nil {
+		return false, err
+	}
+	s.setConfig(current)
+	return len(changes) > 0, nil
 }
 
 // update applies the secrets that have changed. After an error, it has applied none.

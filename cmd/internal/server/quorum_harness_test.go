@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 	}()
 	c, err := config.Load(sources)
 	if err == nil {
-		err = Run(ctx, Options{Config: c})
+		err = Run(ctx, Options{Config: c, Load: func() (config.Config, error) { return config.Load(sources) }})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -45,15 +45,13 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 		outcome.Errors = append(outcome.Errors, problem)
 		return outcome
 	}
-	s.mu.Lock()
-	s.current = current.Follow(s.brokers)
-	s.mu.Unlock()
+	s.setConfig(current)
 	s.applyLimits()
 	s.brokerSettings.Wake()
 	s.lags.SetRules(current.LagRules)
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
 	if node := s.nodes.open.Load(); node != nil {
-		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
+		node.LeaveToBroker(current.BrokerGroups, s.brokerTxns(current))
 		node.ConfigureHistory(s.historyConfig(current))
 		node.ConfigureMirror(mirrorConfig(current.Mirror))
 	}
@@ -89,6 +87,12 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 		}
 	}
 	return outcome
+}
+
+func (s *server) setConfig(c config.Config) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current = c.Follow(s.brokers)
 }
 
 // loadAgain returns the settings after a reload, and passes new passwords to the logins.
@@ -150,6 +154,7 @@ func (s *server) followBrokers(b config.Brokers) {
 	s.mu.Lock()
 	s.brokers, s.current = b, s.current.Follow(b)
 	s.mu.Unlock()
+	s.followVerification()
 	s.applyLimits()
 	s.logDifferences()
 }

@@ -77,11 +77,12 @@ type server struct {
 	closers       []func(context.Context) error
 	coreClosers   int // closers[:coreClosers] close storage, the broker and the coordinator
 
-	isScopeNoted atomic.Bool               // see noteFeaturesScope
-	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
-	fileProblems atomic.Pointer[[]string]  // the latest result of reloadFiles
-	hasTxnIDs    atomic.Bool               // see ownsTxnIDs
-	checkCommand string
+	isScopeNoted  atomic.Bool               // see noteFeaturesScope
+	problemSince  atomic.Pointer[time.Time] // nil: the readiness check has no problem
+	fileProblems  atomic.Pointer[[]string]  // the latest result of reloadFiles
+	hasTxnIDs     atomic.Bool               // see ownsTxnIDs
+	brokersVerify atomic.Bool               // see followVerification
+	checkCommand  string
 
 	replicationInFile string // see replicationName
 
@@ -177,6 +178,7 @@ func (s *server) wait(ctx context.Context, hangup <-chan os.Signal) error {
 			s.systemd.ready()
 		case <-tick.C:
 			s.fileProblems.Store(new(s.reloadFiles()))
+			s.followVerification() // the live brokers can change without a change of their settings
 		case <-hangup:
 			s.reload("SIGHUP")
 		case answer := <-s.reloads:

@@ -10,7 +10,7 @@ import (
 	"github.com/kcoord/kcoord/internal/net/ssl"
 )
 
-// reloadInterval is how often kcoord looks for changes of certificates and tokens.
+// reloadInterval is how often kcoord looks for changes of certificates, tokens and passwords.
 const reloadInterval = 2 * time.Second
 
 // watchedFiles are files that can change while kcoord runs.

@@ -51,7 +51,8 @@ func (c *checker) settings(ctx context.Context) {
 	case v == "false":
 		c.add(OK, "transaction.partition.verification.enable is false.")
 	default:
-		c.add(Warn, "transaction.partition.verification.enable is %s: the broker would ask its own coordinator about transactions that kcoord coordinates, and refuse their records. Set it to false before transactions go through kcoord.", v)
+		c.add(Warn, "transaction.partition.verification.enable is %s, so the broker would refuse the records of kcoord's transactions, and new transactional ids stay with the broker. "+
+			"Set it to false once all producers connect through kcoord.", v)
 	}
 	if v, has := values[shardsKey]; has && v != strconv.Itoa(c.config.Shards) {
 		c.add(Warn, "The broker has offsets.topic.num.partitions=%s, and kcoord must have the same value from its first start on. Pass the broker's server.properties to kcoord serve with --properties.", v)
