@@ -76,7 +76,8 @@ full_tests() {
 with_helm() (
   conda_install kubernetes-1.34 kubernetes-helm=4.2.0 kubernetes-server=1.34.3 etcd=3.4.16
   apt_install ip iproute2
-  needs helm kube-apiserver etcd ip unshare || return
+  apt_install skopeo skopeo
+  needs helm kube-apiserver etcd ip unshare nsenter skopeo java mvn python3 || return
   [ $EUID = 0 ] || return "$missing_status"
   go_test "$@"
 )

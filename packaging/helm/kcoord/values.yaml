@@ -4,8 +4,8 @@
 # Required: the brokers' bootstrap servers, as HOST:PORT,HOST:PORT. With --set, write each comma as \,
 upstream: ""
 
-# With true, the chart runs one `kcoord watch` instead of a quorum of gateways. The values replicas, clients and quorum
-# then do not apply. An installed release cannot change this value.
+# With true, the chart runs one `kcoord watch` instead of a quorum of gateways. The values replicas, clients, listeners
+# and quorum then do not apply. An installed release cannot change this value.
 watch: false
 
 # The number of voters: 1, 3, 5 or 7. Three survive the loss of one, and five the loss of two.
@@ -17,8 +17,8 @@ replicas: 3
 allowUnreadyInRevision: 0
 
 image:
-  # No image is published. Build one with `go run ./packaging/image`, and push it to your registry.
-  repository: kcoord
+  # Only a tagged release has an image there. See https://github.com/kcoord/kcoord/blob/main/docs/operate/kubernetes.md#get-the-image
+  repository: ghcr.io/kcoord/kcoord
   tag: "" # empty: the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
@@ -33,13 +33,17 @@ settings: {}
 brokers:
   tls:
     enabled: false
-    caSecretName: "" # a Secret with ca.crt; empty: trust the public authorities
-    secretName: "" # for mutual TLS: a Secret with tls.crt and tls.key of kcoord's own account
+    caSecretName: "" # a Secret with the brokers' authority; empty: trust the public authorities
+    secretName: "" # for mutual TLS: a Secret with the certificate and the key of kcoord's own account
+    # The keys in these two Secrets. With ca: "*", kcoord trusts every certificate in the first one.
+    keys: {ca: ca.crt, certificate: tls.crt, key: tls.key}
     issuerSecretName: "" # for clients with mutual TLS: a Secret with tls.crt and tls.key of the issuer
   sasl:
     mechanism: "" # PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or AWS_MSK_IAM; for OAUTHBEARER or GSSAPI, also use settings and extraEnv
     secretName: "" # a Secret with username and password of kcoord's own account
+    username: "" # if this is set, the Secret needs only the password
 
+# The first listener, on port 9092. Only clients inside Kubernetes can use it.
 clients:
   # Broker N gets the port basePort + N.
   basePort: 10000
@@ -47,7 +51,24 @@ clients:
     # A Secret with tls.crt and tls.key turns TLS on. The certificate must name
     # NAME.NAMESPACE.svc.DOMAIN and *.NAME-nodes.NAMESPACE.svc.DOMAIN.
     secretName: ""
-    caSecretName: "" # a Secret with ca.crt; clients then need a certificate of this authority
+    caSecretName: "" # a Secret with an authority; clients then need a certificate from it
+    keys: {ca: ca.crt} # the authority's key in that Secret
+
+# Further listeners. A name has up to eight small letters and digits.
+listeners: {}
+#  outside:
+#    port: 9192
+#    basePort: 20000
+#    # Each of these three replaces the value of the first listener as a whole. Without it, that value applies.
+#    upstream: kafka:9094
+#    brokers: {sasl: {mechanism: SCRAM-SHA-512, secretName: kcoord-account}}
+#    tls: {secretName: kcoord-outside} # like clients.tls
+#    # Gives each pod a load balancer, for clients outside Kubernetes.
+#    external:
+#      domain: kafka.example.com # pod 0 is NAME-0.kafka.example.com; the certificate must name *.kafka.example.com
+#      brokerIds: [0, 1, 2, 3, 4, 5] # clients reach only these brokers, so add an id before you add its broker
+#      annotations: {} # of the Services
+#      spec: {} # further fields of the Services, such as loadBalancerSourceRanges
 
 quorum:
   # The id of the quorum, not of the Kafka cluster. Empty: NAMESPACE_NAME. Change it only after a restore or a recovery.

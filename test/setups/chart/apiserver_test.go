@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,6 +28,7 @@ type object = map[string]any
 type apiServer struct {
 	url, token, kubeconfig string
 	client                 *http.Client
+	processes              []*rig.Process
 }
 
 func write(t *testing.T, file, text string) string {
@@ -49,40 +51,46 @@ users: [{name: test, user: {token: %q}}]
 contexts: [{name: test, context: {cluster: test, user: test}}]
 current-context: test`, s.url, ca.Truststore, s.token))
 
-	start := func(program string, args ...string) *rig.Process {
+	start := func(program string, args ...string) {
 		cmd := exec.Command(program, args...)
 		cmd.Env = []string{} // etcd reads its flags from the environment, too
-		return rig.Background(t, program, cmd)
+		s.processes = append(s.processes, rig.Background(t, program, cmd))
 	}
-	store := start("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd,
+	start("etcd", "--data-dir", filepath.Join(dir, "etcd"), "--listen-client-urls", etcd, "--advertise-client-urls", etcd,
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
-	server := start("kube-apiserver", "--etcd-servers", etcd, "--bind-address=127.0.0.1", "--secure-port", port,
+	start("kube-apiserver", "--etcd-servers", etcd, "--bind-address=127.0.0.1", "--secure-port", port,
 		"--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.0.0.0/24",
 		"--tls-cert-file", cert.Keystore, "--tls-private-key-file", cert.Keystore,
 		"--token-auth-file", write(t, filepath.Join(dir, "tokens"), s.token+",test,test,system:masters\n"),
 		"--service-account-issuer", s.url, "--service-account-key-file", cert.Keystore, "--service-account-signing-key-file", cert.Keystore,
 		"--disable-admission-plugins=ServiceAccount") // no controller creates the default account
-	await := func(path string) {
-		rig.Retry(t, path, func() error {
-			if !store.Runs() || !server.Runs() {
-				t.Fatal("etcd or kube-apiserver has exited")
-			}
-			return s.call(http.MethodGet, path, nil, nil)
-		})
-	}
-	await("/readyz")
+	s.await(t, "/readyz")
 
 	rig.Check(t, s.call(http.MethodPost, "/api/v1/namespaces", object{
 		"metadata": object{"name": namespace, "labels": object{"pod-security.kubernetes.io/enforce": "restricted"}},
 	}, nil))
-	for _, m := range rig.ParseManifests(t, read(t, "testdata/monitoring.yaml")) {
+	s.define(t, "testdata/monitoring.yaml")
+	return s
+}
+
+func (s *apiServer) await(t *testing.T, path string) {
+	rig.Retry(t, path, func() error {
+		if slices.ContainsFunc(s.processes, func(p *rig.Process) bool { return !p.Runs() }) {
+			t.Fatal("etcd or kube-apiserver has exited")
+		}
+		return s.call(http.MethodGet, path, nil, nil)
+	})
+}
+
+// define adds the custom resource definitions of a file.
+func (s *apiServer) define(t *testing.T, file string) {
+	for _, m := range rig.ParseManifests(t, read(t, file)) {
 		var definition object
 		m.Decode(t, &definition)
 		rig.Check(t, s.call(http.MethodPost, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition, nil))
 		plural, group, _ := strings.Cut(m.Name, ".")
-		await("/apis/" + group + "/v1/" + plural)
+		s.await(t, "/apis/"+group+"/v1/"+plural)
 	}
-	return s
 }
 
 // call sends a request. A warning counts as an error.

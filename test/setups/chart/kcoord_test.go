@@ -5,6 +5,7 @@ package chart
 import (
 	"bytes"
 	"crypto/tls"
+	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"maps"
@@ -61,8 +62,9 @@ func newPod(t *testing.T, objects []rig.Manifest) *pod {
 	p := &pod{statefulSet: find[statefulSet](t, objects, "StatefulSet"), root: t.TempDir(), ca: ssltest.NewCA(t, "ca")}
 	containers := slices.Concat(p.Spec.Template.Spec.Init, p.Spec.Template.Spec.Containers)
 	p.format, p.serve = containers[0], containers[1]
-	config := find[struct{ Data map[string]string }](t, objects, "ConfigMap").Data["kcoord.yaml"]
-	write(t, p.root+"/etc/kcoord/kcoord.yaml", strings.ReplaceAll(config, " /etc/", " "+p.root+"/etc/"))
+	for file, text := range find[struct{ Data map[string]string }](t, objects, "ConfigMap").Data {
+		write(t, p.root+"/etc/kcoord/"+file, strings.ReplaceAll(text, "/etc/", p.root+"/etc/"))
+	}
 	rig.Check(t, os.MkdirAll(p.root+"/var/lib/kcoord/lost+found", 0o700))
 	p.mountSecrets(t, "first")
 	return p
@@ -78,7 +80,9 @@ func (p *pod) mountSecrets(t *testing.T, name string) {
 		if volume.Name == "issuer" {
 			cert = p.ca.Certificate
 		}
-		files := map[string]string{"ca.crt": string(read(t, p.ca.Truststore)), "tokens": "write test " + strings.Repeat("0", 64) + "\n"}
+		files := map[string]string{
+			"ca.crt": string(read(t, p.ca.Truststore)), "tokens": "write test " + strings.Repeat("0", 64) + "\n", "username": volume.Name, "password": name,
+		}
 		for block, rest := pem.Decode(read(t, cert.Keystore)); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type == "CERTIFICATE" {
 				files["tls.crt"] += string(pem.EncodeToMemory(block))
@@ -186,6 +190,28 @@ func TestKcoordStarts(t *testing.T) {
 				return nil
 			})
 		})
+	}
+}
+
+// TestListenersKeepTheirSecurityApart checks that a listener with its own values inherits no Secret of the first listener.
+func TestListenersKeepTheirSecurityApart(t *testing.T) {
+	p := newPod(t, render(t, "listeners"))
+	for key, want := range map[string]string{
+		"same.upstream.issuer.ssl.keystore.location":  "/issuer/tls.crt",
+		"same.ssl.client.auth":                        "required",
+		"scram.ssl.client.auth":                       "none",
+		"scram.ssl.keystore.location":                 "/scram-clients/tls.crt",
+		"scram.upstream.sasl.username":                "scram-account",
+		"scram.upstream.ssl.keystore.location":        "",
+		"scram.upstream.issuer.ssl.keystore.location": "",
+		"plain.ssl.keystore.location":                 "",
+		"plain.upstream.security.protocol":            "PLAINTEXT",
+	} {
+		var got struct{ Value string }
+		rig.Check(t, json.Unmarshal([]byte(p.run(t, p.serve, "config", "explain", "-o", "json", "listener.name."+key)), &got))
+		if strings.TrimPrefix(got.Value, p.root+"/etc/kcoord-secrets") != want {
+			t.Errorf("%s is %q, want %q", key, got.Value, want)
+		}
 	}
 }
 

@@ -27,6 +27,7 @@ func TestKubernetes(t *testing.T) {
 			}
 		}
 	})
+	t.Run("accepts the resources for Strimzi", func(t *testing.T) { testStrimzi(t, s) })
 	t.Run("upgrades", func(t *testing.T) { testUpgrades(t, s) })
 	t.Run("upgrade with a pod down", func(t *testing.T) { testUpgradeWithPodDown(t, s) })
 }
@@ -94,6 +95,9 @@ func testUpgrades(t *testing.T, s *apiServer) {
 	if want := "bootstrap.servers=kcoord.kafka.svc.cluster.local:9092"; !strings.Contains(notes, want) {
 		t.Errorf("the notes lack %s:\n%s", want, notes)
 	}
+	notes, err = s.helm(t, append([]string{"install", "strimzi", rig.ChartDir(t)}, releases["strimzi"]...)...)
+	rig.Check(t, err)
+	rig.Expect(t, notes, `bootstrap.servers=strimzi-kcoord-0.kafka.example.com:9192,\S+,\S+\n +security.protocol=SASL_SSL`)
 	_, err = s.helm(t, append([]string{"install", "sasl", rig.ChartDir(t)}, releases["sasl"]...)...)
 	rig.Check(t, err)
 	_, err = s.helm(t, "install", "watch", rig.ChartDir(t), upstream, "--set=watch=true")

@@ -36,6 +36,10 @@ var releases = map[string][]string{
 	"sasl":                        {"--values", examples + "values-sasl.yaml"},
 	"mtls":                        {"--values", examples + "values-mtls.yaml"},
 	"everything":                  {"--values", "testdata/everything.yaml"},
+	"listeners":                   {"--values", "testdata/listeners.yaml"},
+	"strimzi":                     {"--values", strimzi + "values.yaml"},
+	"strimzi-mtls":                {"--values", strimzi + "values.yaml", "--values", strimzi + "mtls/values.yaml"},
+	"strimzi-watch":               {"--values", strimzi + "values.yaml", "--values", strimzi + "mtls/values.yaml", "--set=watch=true"},
 }
 
 var rendered = map[string][]rig.Manifest{}
@@ -68,7 +72,7 @@ func find[T any](t *testing.T, objects []rig.Manifest, kind string) (object T) {
 }
 
 func TestLint(t *testing.T) {
-	for _, release := range []string{"kcoord", "sasl", "mtls", "watch", "everything"} {
+	for _, release := range []string{"kcoord", "sasl", "mtls", "watch", "everything", "listeners", "strimzi"} {
 		_, err := rig.Helm(t, append([]string{"lint", "--strict", rig.ChartDir(t)}, releases[release]...)...)
 		rig.Check(t, err)
 	}
@@ -76,19 +80,18 @@ func TestLint(t *testing.T) {
 
 func TestBadValues(t *testing.T) {
 	for set, want := range map[string]string{
-		"upstream=":                           "set upstream to",
-		"upstream=kafka":                      "/upstream",
-		"watch=true,clients.tls.secretName=a": "a watch has no clients",
-		"replica=5":                           "'replica' not allowed",
-		"replicas=2":                          "/replicas",
-		"quorum.tls.secret=a":                 "'secret' not allowed",
-		"storage.size=10":                     "/storage/size",
-		"clients.basePort=9000":               "/clients/basePort",
-		"brokers.sasl.mechanism=NTLM":         "/brokers/sasl/mechanism",
-		"brokers.sasl.secretName=a":           "set brokers.sasl.mechanism",
-		"brokers.tls.caSecretName=a":          "set brokers.tls.enabled",
-		"clients.tls.caSecretName=a":          "set clients.tls.secretName",
-		"admin.tls.secretName=a":              "set admin.tokensSecretName",
+		"upstream=":                   "set upstream to",
+		"upstream=kafka":              "/upstream",
+		"replica=5":                   "'replica' not allowed",
+		"replicas=2":                  "/replicas",
+		"quorum.tls.secret=a":         "'secret' not allowed",
+		"storage.size=10":             "/storage/size",
+		"clients.basePort=9000":       "/clients/basePort",
+		"brokers.sasl.mechanism=NTLM": "/brokers/sasl/mechanism",
+		"brokers.sasl.secretName=a":   "set brokers.sasl.mechanism",
+		"brokers.tls.caSecretName=a":  "set brokers.tls.enabled",
+		"clients.tls.caSecretName=a":  "set clients.tls.secretName",
+		"admin.tls.secretName=a":      "set admin.tokensSecretName",
 		"serviceMonitor.enabled=true,brokers.tls.enabled=true": "set serviceMonitor.tokenSecretName",
 		"prometheusRule.enabled=true":                          "set serviceMonitor.enabled",
 		"settings.quorum.listen=127.0.0.1:1":                   "managed by the chart",
@@ -102,6 +105,41 @@ func TestBadValues(t *testing.T) {
 		} else if !strings.Contains(err.Error(), want) {
 			t.Errorf("the error lacks %q: %v", want, err)
 		}
+	}
+}
+
+func TestBadListeners(t *testing.T) {
+	const ports, external = `"port": 9192, "basePort": 20000`, `"external": {"domain": "example.com", "brokerIds": [0]`
+	const restricted = external + `, "spec": {"loadBalancerSourceRanges": ["192.0.2.0/24"]}}`
+	for listeners, want := range map[string]string{
+		`"a": {"port": 9192}`:                                                 "basePort",
+		`"admin": {` + ports + `}`:                                            "admin",
+		`"a": {"port": 9095, "basePort": 20000}`:                              "the metrics and listeners.a both use the port 9095",
+		`"a": {"port": 9192, "basePort": 10099}`:                              "clients and listeners.a both use the port 10099",
+		`"a": {` + ports + `, "brokers": {}}`:                                 "upstream",
+		`"a": {` + ports + `, "tls": {"caSecretName": "a"}}`:                  "set listeners.a.tls.secretName",
+		`"a": {` + ports + `, "external": {"domain": "a"}}`:                   "brokerIds",
+		`"a": {` + ports + `, ` + external + `}}`:                             "open to everyone",
+		`"a": {` + ports + `, "tls": {"secretName": "a"}, ` + external + `}}`: "open to everyone",
+		`"a": {` + ports + `, "upstream": "a:1", "brokers": {"sasl": {"mechanism": "PLAIN"}}, ` + external + `}}`: "open to everyone",
+		`"a": {` + ports + `, ` + restricted + `}, "b": {"port": 9193, "basePort": 21000, ` + restricted + `}`:    "both use the domain example.com",
+	} {
+		if _, err := rig.Helm(t, "template", rig.ChartDir(t), upstream, "--set-json=listeners={"+listeners+"}"); err == nil {
+			t.Errorf("the chart accepts %s", listeners)
+		} else if !strings.Contains(err.Error(), want) {
+			t.Errorf("the error lacks %q: %v", want, err)
+		}
+	}
+}
+
+// TestWatchMountsNoSecretOfClients lets one file of values serve a watch and the gateways. The issuer's key is of no use to a watch.
+func TestWatchMountsNoSecretOfClients(t *testing.T) {
+	var names []string
+	for _, volume := range find[statefulSet](t, render(t, "strimzi-watch"), "StatefulSet").Spec.Template.Spec.Volumes {
+		names = append(names, volume.Name)
+	}
+	if want := []string{"config", "brokers", "brokers-ca"}; !slices.Equal(names, want) {
+		t.Errorf("got the volumes %v, want %v", names, want)
 	}
 }
 

@@ -31,32 +31,39 @@ type kubernetes struct {
 	image   image
 	network network
 	dns     *dnsServer
-	claims  string // a folder
+	claims  string   // a folder
+	flags   []string // for helm
 
 	mu sync.Mutex // only the test's goroutine writes the fields below
 	manifests
-	pods map[int]*pod
+	pods  map[int]*pod
+	hosts zone // the names that lead to no pod of the release
 }
 
-// install creates the objects of the chart. It starts no pod.
+// install creates the objects of the chart for a broker without security. It starts no pod.
 func install(t *testing.T, staleFor time.Duration) *kubernetes {
-	k := &kubernetes{t: t, image: loadImage(t), network: network{t: t}, claims: t.TempDir(), pods: map[int]*pod{}}
-	k.dns = startDNS(t, zone{broker: {router}}, staleFor)
-	k.manifests = render(t)
+	k := newKubernetes(t, staleFor, zone{broker: {router}}, "--set=upstream="+broker+":9092",
+		`--set=settings.transaction\.offset\.commit\.legacy=allow`) // the client is no member of its groups
+	k.apply()
 	return k
 }
 
-func render(t *testing.T, values ...string) manifests {
-	args := []string{
-		"template", release, rig.ChartDir(t), "--namespace", namespace, "--set=upstream=" + broker + ":9092",
-		`--set=settings.transaction\.offset\.commit\.legacy=allow`, // the client is no member of its groups
+// newKubernetes returns a cluster without the release.
+func newKubernetes(t *testing.T, staleFor time.Duration, hosts zone, flags ...string) *kubernetes {
+	return &kubernetes{
+		t: t, image: loadImage(t), network: network{t: t}, dns: startDNS(t, maps.Clone(hosts), staleFor), claims: t.TempDir(), flags: flags,
+		manifests: manifests{secrets: map[string]map[string]string{}}, pods: map[int]*pod{}, hosts: hosts,
 	}
+}
+
+func (k *kubernetes) render(values ...string) manifests {
+	args := append([]string{"template", release, rig.ChartDir(k.t), "--namespace", namespace}, k.flags...)
 	for _, value := range values {
 		args = append(args, "--set="+value)
 	}
-	out, err := rig.Helm(t, args...)
-	rig.Check(t, err)
-	return decodeManifests(t, []byte(out))
+	out, err := rig.Helm(k.t, args...)
+	rig.Check(k.t, err)
+	return decodeManifests(k.t, []byte(out))
 }
 
 func (k *kubernetes) logf(format string, args ...any) {
@@ -78,7 +85,7 @@ func (k *kubernetes) retry(goal string, try func() error) {
 func (k *kubernetes) publish() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	z := zone{broker: {router}}
+	z := maps.Clone(k.hosts)
 	for _, s := range k.services {
 		name := fullName(s.Metadata.Name)
 		for _, p := range k.pods {
@@ -95,12 +102,19 @@ func (k *kubernetes) publish() {
 }
 
 func (s service) selects(p *pod) bool {
-	for label, value := range s.Spec.Selector {
-		if p.Metadata.Labels[label] != value {
+	return len(s.Spec.Selector) > 0 && p.hasLabels(s.Spec.Selector) &&
+		(s.Spec.PublishNotReadyAddresses || p.readySince.Load() != nil && !p.isTerminating.Load())
+}
+
+func (p *pod) hasLabels(selector map[string]string) bool {
+	labels := maps.Clone(p.Metadata.Labels)
+	labels["statefulset.kubernetes.io/pod-name"] = p.name
+	for label, value := range selector {
+		if labels[label] != value {
 			return false
 		}
 	}
-	return len(s.Spec.Selector) > 0 && (s.Spec.PublishNotReadyAddresses || p.readySince.Load() != nil && !p.isTerminating.Load())
+	return true
 }
 
 func (k *kubernetes) change(f func()) {
@@ -183,9 +197,10 @@ func (k *kubernetes) detachClaims(ordinal int) (restore func()) {
 // apply changes the objects, and leaves the pods alone.
 func (k *kubernetes) apply(values ...string) {
 	k.logf("upgrade with %v", values)
-	next := render(k.t, values...)
-	maps.Copy(next.secrets, k.secrets) // the chart keeps them with lookup, which helm template lacks
+	next := k.render(values...)
+	maps.Copy(next.secrets, k.secrets) // the chart keeps its own with lookup, which helm template lacks
 	k.change(func() { k.manifests = next })
+	k.startBalancers()
 }
 
 // upgrade does the work of helm upgrade and of the StatefulSet controller: it scales, and then replaces outdated pods.

@@ -44,7 +44,11 @@ type service struct {
 		ClusterIP                string `yaml:"clusterIP"`
 		PublishNotReadyAddresses bool   `yaml:"publishNotReadyAddresses"`
 		Selector                 map[string]string
-		Ports                    ignored // a headless Service does not translate ports
+		TrafficPolicy            ignored    `yaml:"externalTrafficPolicy"`
+		Ports                    []struct { // a headless Service leads to all ports
+			Name ignored
+			Port int
+		}
 	}
 }
 
@@ -194,8 +198,8 @@ func decodeManifests(t *testing.T, text []byte) manifests {
 		case "Service":
 			var s service
 			decode(&s)
-			if s.Spec.ClusterIP != "None" {
-				t.Fatalf("teach test/setups/pods about the Service %s, which is not headless", h.Metadata.Name)
+			if s.Spec.ClusterIP != "None" && !s.isBalancer() {
+				t.Fatalf("teach test/setups/pods about the Service %s, which is neither headless nor a load balancer", h.Metadata.Name)
 			}
 			m.services = append(m.services, s)
 		case "StatefulSet":

@@ -4,6 +4,7 @@ package pods
 
 import (
 	"cmp"
+	"crypto/rand"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -26,9 +27,9 @@ func (k *kubernetes) prepareVolumes(p *pod) map[string]mount {
 		makeDir(k.t, m.source, 0o777)
 		switch {
 		case v.ConfigMap != nil:
-			project(k.t, m.source, k.configMaps[v.ConfigMap.Name], v.ConfigMap.projection)
+			project(k.t, m.source, k.configMaps[v.ConfigMap.Name], v.ConfigMap.projection, p.Spec.Security.FSGroup)
 		case v.Secret != nil:
-			project(k.t, m.source, k.secrets[v.Secret.Name], v.Secret.projection)
+			project(k.t, m.source, k.secrets[v.Secret.Name], v.Secret.projection, p.Spec.Security.FSGroup)
 		}
 		volumes[v.Name] = m
 	}
@@ -48,10 +49,23 @@ func (k *kubernetes) prepareVolumes(p *pod) map[string]mount {
 	return volumes
 }
 
-// project writes the files of a ConfigMap or a Secret, behind symbolic links as the kubelet does.
-func project(t *testing.T, dir string, files map[string]string, p projection) {
+// setSecret creates or replaces a Secret, and renews its files in the running pods.
+func (k *kubernetes) setSecret(name string, files map[string]string) {
+	k.logf("set the Secret %s", name)
+	k.change(func() { k.secrets[name] = files })
+	for _, p := range k.pods {
+		for _, v := range p.Spec.Volumes {
+			if v.Secret != nil && v.Secret.Name == name {
+				project(k.t, filepath.Join(p.dir, "volumes", v.Name), files, v.Secret.projection, p.Spec.Security.FSGroup)
+			}
+		}
+	}
+}
+
+// project writes or replaces the files of a ConfigMap or a Secret. Like the kubelet, it replaces all at once through a symbolic link.
+func project(t *testing.T, dir string, files map[string]string, p projection, group int) {
 	if files == nil {
-		t.Fatalf("the chart has no object for the volume %s", filepath.Base(dir))
+		t.Fatalf("the cluster has no object for the volume %s", filepath.Base(dir))
 	}
 	if len(p.Items) > 0 {
 		selected := map[string]string{}
@@ -63,9 +77,23 @@ func project(t *testing.T, dir string, files map[string]string, p projection) {
 		}
 		files = selected
 	}
+	version := ".." + rand.Text()
 	for name, content := range files {
-		writeFile(t, filepath.Join(dir, "..data", name), content, fs.FileMode(cmp.Or(p.Mode, 0o644)))
-		rig.Check(t, os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name)))
+		writeFile(t, filepath.Join(dir, version, name), content, fs.FileMode(cmp.Or(p.Mode, 0o644)))
+	}
+	giveToGroup(t, mount{filepath.Join(dir, version), true}, group, "")
+	rig.Check(t, cmp.Or(os.Symlink(version, filepath.Join(dir, "..next")), os.Rename(filepath.Join(dir, "..next"), filepath.Join(dir, "..data"))))
+	for name := range files {
+		if err := os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name)); !os.IsExist(err) {
+			rig.Check(t, err)
+		}
+	}
+	entries, err := os.ReadDir(dir)
+	rig.Check(t, err)
+	for _, e := range entries {
+		if _, isKept := files[e.Name()]; !isKept && e.Name() != version && e.Name() != "..data" {
+			rig.Check(t, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
 	}
 }
 

@@ -118,34 +118,16 @@ func (w *workload) awaitProgress() {
 			if !app.Runs() {
 				w.t.Fatalf("%s has exited", name)
 			}
-			if done := w.committedBy(name, app.Log()); slices.Min(done[:]) < count {
+			done, err := apps.Committed(app.Log(), partitions)
+			if err != nil {
+				w.t.Fatalf("%s: %v", name, err)
+			}
+			if slices.Min(done) < count {
 				return fmt.Errorf("it has committed %v of %d orders", done, count)
 			}
 			return nil
 		})
 	}
-}
-
-// committedBy returns the offsets that an application had reached at its last commit. It fails the test if the
-// application has skipped an order, or has lost a commit.
-func (w *workload) committedBy(name, log string) (committed [partitions]int64) {
-	var next [partitions]int64
-	for line := range strings.Lines(log) {
-		var p int
-		var offset int64
-		if _, err := fmt.Sscanf(line, "read %d %d\n", &p, &offset); err == nil && strings.HasSuffix(line, "\n") {
-			if offset > next[p] {
-				w.t.Fatalf("%s has skipped from %d to %d in partition %d", name, next[p], offset, p)
-			}
-			if offset < committed[p] {
-				w.t.Fatalf("%s has read offset %d of partition %d again, although it has committed %d", name, offset, p, committed[p])
-			}
-			next[p] = offset + 1
-		} else if line == "committed\n" {
-			committed = next
-		}
-	}
-	return committed
 }
 
 // expectNoRepeat fails the test if an application reads an order twice while do runs. Otherwise an application may read again

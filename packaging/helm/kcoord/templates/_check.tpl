@@ -1,22 +1,13 @@
 {{/* Refuses values that contradict each other or the running release. values.schema.json checks single values. */}}
 {{- define "kcoord.check" -}}
-{{- $brokers := .Values.brokers }}
-{{- if and (not $brokers.tls.enabled) (or $brokers.tls.caSecretName $brokers.tls.secretName $brokers.tls.issuerSecretName) }}
-{{- fail "brokers.tls names a Secret, but TLS is off: set brokers.tls.enabled=true" }}
-{{- end }}
-{{- if and $brokers.sasl.secretName (not $brokers.sasl.mechanism) }}
-{{- fail "brokers.sasl.secretName needs a mechanism: set brokers.sasl.mechanism" }}
-{{- end }}
-{{- if and .Values.clients.tls.caSecretName (not .Values.clients.tls.secretName) }}
-{{- fail "clients.tls.caSecretName needs a certificate for kcoord: set clients.tls.secretName" }}
-{{- end }}
+{{- include "kcoord.checkListeners" . }}
 {{- if and .Values.admin.tls.secretName (not .Values.admin.tokensSecretName) }}
 {{- fail "admin.tls.secretName needs tokens, or the admin API stays inside the pod: set admin.tokensSecretName" }}
 {{- end }}
-{{- if and .Values.watch (or .Values.clients.tls.secretName $brokers.tls.issuerSecretName) }}
-{{- fail "a watch has no clients: remove clients.tls and brokers.tls.issuerSecretName" }}
+{{- $isSecured := false }}
+{{- range (include "kcoord.listeners" . | fromJson).all }}
+{{- $isSecured = or $isSecured (ne .protocol "PLAINTEXT") (dig "tls" "enabled" false .brokers) }}
 {{- end }}
-{{- $isSecured := or $brokers.tls.enabled $brokers.sasl.mechanism .Values.clients.tls.secretName }}
 {{- if and .Values.serviceMonitor.enabled $isSecured (not .Values.serviceMonitor.tokenSecretName) }}
 {{- fail "the metrics of a secured cluster need a token: set serviceMonitor.tokenSecretName" }}
 {{- end }}

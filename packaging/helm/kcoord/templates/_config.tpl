@@ -1,69 +1,89 @@
-{{/* The Secrets that the pods mount, by their folder in /etc/kcoord-secrets, with the keys that kcoord needs. */}}
-{{- define "kcoord.secrets" -}}
-{{- $pair := list "tls.crt" "tls.key" }}
-{{- if not .Values.watch }}
-quorum: {name: {{ .Values.quorum.tls.secretName | default (print (include "kcoord.name" .) "-quorum") | quote }}, keys: [tls.crt, tls.key, ca.crt]}
-{{- end }}
-{{- range list
-  (list "brokers" .Values.brokers.tls.secretName $pair)
-  (list "brokers-ca" .Values.brokers.tls.caSecretName (list "ca.crt"))
-  (list "issuer" .Values.brokers.tls.issuerSecretName $pair)
-  (list "clients" .Values.clients.tls.secretName $pair)
-  (list "clients-ca" .Values.clients.tls.caSecretName (list "ca.crt"))
-  (list "admin" .Values.admin.tls.secretName $pair)
-  (list "admin-tokens" (.Values.admin.tokensSecretName | default .Values.serviceMonitor.tokenSecretName) (list "tokens")) }}
-{{- if index . 1 }}
-{{ index . 0 }}: {name: {{ index . 1 | quote }}, keys: {{ index . 2 | toJson }}}
-{{- end }}
-{{- end }}
-{{- end }}
-
-{{/* Kafka's name of a security protocol, from (list SASL TLS). */}}
-{{- define "kcoord.protocol" -}}
-{{ if first . }}SASL_{{ end }}{{ if last . }}SSL{{ else }}PLAINTEXT{{ end }}
-{{- end }}
-
-{{- define "kcoord.clientProtocol" -}}
-{{ include "kcoord.protocol" (list .Values.brokers.sasl.mechanism .Values.clients.tls.secretName) }}
-{{- end }}
-
 {{/* The settings that follow from the chart's values. */}}
 {{- define "kcoord.ownSettings" -}}
-{{- $name := include "kcoord.name" . }}
-{{- $protocol := include "kcoord.clientProtocol" . }}
-{{- $nodes := list }}
-{{- range until (int .Values.replicas) }}
-{{- $nodes = append $nodes (printf "%s-%d.%s:9096" $name . (include "kcoord.podDomain" $)) }}
+{{- $secrets := include "kcoord.secrets" . | fromYaml }}
+{{- $listeners := (include "kcoord.listeners" . | fromJson).all }}
+{{- range $listener := $listeners }}
+{{- range $key, $value := include "kcoord.listenerSettings" (list $ $listener $secrets) | fromYaml }}
+{{- /* An empty value keeps a further listener from inheriting that of the first. */}}
+{{- if or $value $listener.prefix }}
+{{ $listener.prefix }}{{ $key }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+{{- if .tls.caSecretName }}
+listener.name.{{ lower .id }}.ssl.client.auth: required
+{{- end }}
+{{- end }}
+{{- if include "kcoord.accounts" . }}
+properties: accounts.properties
 {{- end }}
 {{- if not .Values.watch }}
-listeners: {{ $protocol }}://0.0.0.0:9092
-gateway.listen: "*=0.0.0.0:{{ .Values.clients.basePort }}"
-gateway.advertise: "*={{ include "kcoord.clientHost" . }}:{{ .Values.clients.basePort }}"
+{{- $sockets := list }}
+{{- $protocols := list }}
+{{- range $listeners }}
+{{- $sockets = append $sockets (printf "%s://0.0.0.0:%d" .id (int .port)) }}
+{{- if .prefix }}{{ $protocols = append $protocols (print .id ":" .protocol) }}{{ end }}
+{{- end }}
+listeners: {{ join "," $sockets }}
+{{- with $protocols }}
+listener.security.protocol.map: {{ join "," . }}
+{{- end }}
+{{- $nodes := list }}
+{{- range until (int .Values.replicas) }}
+{{- $nodes = append $nodes (printf "%s-%d.%s:9096" (include "kcoord.name" $) . (include "kcoord.podDomain" $)) }}
+{{- end }}
 quorum.listen: 0.0.0.0:9096
 quorum.bootstrap.servers: {{ join "," $nodes }}
 quorum.ssl.truststore.location: /etc/kcoord-secrets/quorum/ca.crt
 {{- end }}
-upstream.bootstrap.servers: {{ required "set upstream to the brokers' bootstrap servers, such as --set upstream=kafka:9092" .Values.upstream | quote }}
-upstream.security.protocol: {{ include "kcoord.protocol" (list .Values.brokers.sasl.mechanism .Values.brokers.tls.enabled) }}
-{{- with .Values.brokers.sasl.mechanism }}
-upstream.sasl.mechanism: {{ . }}
+{{- range list "quorum" "admin" }}
+{{- if hasKey $secrets . }}
+{{ . }}.ssl.keystore.location: /etc/kcoord-secrets/{{ . }}/tls.crt
+{{ . }}.ssl.key.location: /etc/kcoord-secrets/{{ . }}/tls.key
 {{- end }}
-{{- $secrets := include "kcoord.secrets" . | fromYaml }}
-{{- range $folder, $prefix := dict "quorum" "quorum." "brokers" "upstream." "issuer" "upstream.issuer." "clients" "" "admin" "admin." }}
-{{- if hasKey $secrets $folder }}
-{{ $prefix }}ssl.keystore.location: /etc/kcoord-secrets/{{ $folder }}/tls.crt
-{{ $prefix }}ssl.key.location: /etc/kcoord-secrets/{{ $folder }}/tls.key
-{{- end }}
-{{- end }}
-{{- if .Values.brokers.tls.caSecretName }}
-upstream.ssl.truststore.location: /etc/kcoord-secrets/brokers-ca/ca.crt
-{{- end }}
-{{- if .Values.clients.tls.caSecretName }}
-ssl.truststore.location: /etc/kcoord-secrets/clients-ca/ca.crt
-listener.name.{{ lower $protocol }}.ssl.client.auth: required
 {{- end }}
 {{- if hasKey $secrets "admin-tokens" }}
 admin.tokens.file: /etc/kcoord-secrets/admin-tokens/tokens
+{{- end }}
+{{- end }}
+
+{{/* The settings of one listener without their prefix, from (list ROOT LISTENER SECRETS). */}}
+{{- define "kcoord.listenerSettings" -}}
+{{- $root := first . }}
+{{- $secrets := last . }}
+{{- with $listener := index . 1 }}
+{{- $files := list }}
+{{- if not $root.Values.watch }}
+gateway.listen: "*=0.0.0.0:{{ int .basePort }}"
+{{- if not .external }}
+gateway.advertise: "*={{ include "kcoord.clientHost" $root }}:{{ int .basePort }}"
+{{- end }}
+{{- end }}
+{{- with .own.upstream }}
+upstream.bootstrap.servers: {{ quote . }}
+{{- end }}
+{{- if hasKey .own "tls" }}
+{{- $files = list
+  (list "ssl.keystore.location" "clients" "tls.crt")
+  (list "ssl.key.location" "clients" "tls.key")
+  (list "ssl.truststore.location" "clients-ca" "ca.crt") }}
+{{- end }}
+{{- if hasKey .own "brokers" }}
+{{- $sasl := dig "sasl" dict .brokers }}
+{{- $reference := $sasl.secretName | empty | ternary "" (printf "${properties:%saccount.KEY}" .folder) }}
+upstream.security.protocol: {{ include "kcoord.protocol" (list $sasl.mechanism (dig "tls" "enabled" false .brokers)) }}
+upstream.sasl.mechanism: {{ $sasl.mechanism | default "" | quote }}
+upstream.sasl.username: {{ $sasl.username | default (replace "KEY" "username" $reference) | quote }}
+upstream.sasl.password: {{ replace "KEY" "password" $reference | quote }}
+{{- $files = concat $files (list
+  (list "upstream.ssl.keystore.location" "brokers" "tls.crt")
+  (list "upstream.ssl.key.location" "brokers" "tls.key")
+  (list "upstream.ssl.truststore.location" "brokers-ca" "ca.crt")
+  (list "upstream.issuer.ssl.keystore.location" "issuer" "tls.crt")
+  (list "upstream.issuer.ssl.key.location" "issuer" "tls.key")) }}
+{{- end }}
+{{- range $files }}
+{{ first . }}: {{ include "kcoord.secretFile" (list $secrets (print $listener.folder (index . 1)) (last .)) | quote }}
+{{- end }}
 {{- end }}
 {{- end }}
 

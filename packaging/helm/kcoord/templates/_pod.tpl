@@ -45,7 +45,9 @@ spec:
       ports:
         - {name: http, containerPort: 9095}
         {{- if not .Values.watch }}
-        - {name: kafka, containerPort: 9092}
+        {{- range (include "kcoord.listeners" . | fromJson).all }}
+        - {name: {{ quote .name }}, containerPort: {{ int .port }}}
+        {{- end }}
         - {name: quorum, containerPort: 9096}
         {{- end }}
         {{- if .Values.admin.tokensSecretName }}
@@ -67,10 +69,12 @@ spec:
       secret:
         secretName: {{ quote $secret.name }}
         defaultMode: 288 # 0440
+        {{- with $secret.files }}
         items:
-          {{- range $secret.keys }}
-          - {key: {{ . }}, path: {{ . }}}
+          {{- range $file, $key := . }}
+          - {key: {{ quote $key }}, path: {{ $file }}}
           {{- end }}
+        {{- end }}
     {{- end }}
     {{- with .Values.extraVolumes }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- end }}
@@ -84,12 +88,7 @@ env:
   - {name: KCOORD_CONFIG, value: /etc/kcoord/kcoord.yaml}
   {{- if not .Values.watch }}
   - {name: KCOORD_QUORUM_ADVERTISE, value: "$(POD_NAME).{{ include "kcoord.podDomain" . }}:9096"}
-  - name: KCOORD_ADVERTISED_LISTENERS
-    value: {{ include "kcoord.clientProtocol" . }}://$(POD_NAME).{{ include "kcoord.podDomain" . }}:9092
-  {{- end }}
-  {{- with .Values.brokers.sasl.secretName }}
-  - {name: KCOORD_UPSTREAM_SASL_USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
-  - {name: KCOORD_UPSTREAM_SASL_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}
+  {{- include "kcoord.advertised" . | nindent 2 }}
   {{- end }}
   {{- with .Values.extraEnv }}{{ toYaml . | nindent 2 }}{{ end }}
 volumeMounts:

@@ -7,3 +7,9 @@ metadata:
 data:
   kcoord.yaml: |
     {{- include "kcoord.config" . | nindent 4 }}
+  {{- with include "kcoord.accounts" . }}
+  accounts.properties: |
+    config.providers=dir
+    config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+    {{- trim . | nindent 4 }}
+  {{- end }}

@@ -12,7 +12,11 @@ spec:
     {{- if .Values.watch }}
     - {name: http, port: 9095}
     {{- else }}
-    - {name: kafka, port: 9092}
+    {{- range (include "kcoord.listeners" . | fromJson).all }}
+    {{- if not .external }}
+    - {name: {{ quote .name }}, port: {{ int .port }}}
+    {{- end }}
+    {{- end }}
     {{- end }}
     {{- if .Values.admin.tokensSecretName }}
     - {name: admin, port: 9094}
