@@ -28,27 +28,27 @@ const user = 65532
 // epoch is the time of all files in the image, so that equal content gives equal bytes.
 var epoch = time.Unix(0, 0).UTC()
 
-// assemble returns an index with one image for each architecture. The map binaries contains the path of each
-// architecture's binary.
+// assemble returns an index with one entry, because skopeo refuses a file with several. That entry is an image, or an index with
+// an image for each architecture. The map binaries contains the path of each architecture's binary.
 func assemble(binaries map[string]string, tag string) (v1.ImageIndex, error) {
-	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
+	var images []mutate.IndexAddendum
 	for _, arch := range slices.Sorted(maps.Keys(binaries)) {
 		img, err := image(arch, binaries[arch])
 		if err != nil {
 			return nil, fmt.Errorf("the image for %s: %w", arch, err)
 		}
-		annotations := map[string]string{tagAnnotation: tag}
-		if len(binaries) == 1 { // containerd would keep only the last of several images with one name
-			if annotations[containerdAnnotation], err = fullName(tag); err != nil {
-				return nil, err
-			}
-		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: img, Descriptor: v1.Descriptor{
-			Platform:    &v1.Platform{OS: "linux", Architecture: arch},
-			Annotations: annotations,
-		}})
+		images = append(images, mutate.IndexAddendum{Add: img, Descriptor: v1.Descriptor{Platform: &v1.Platform{OS: "linux", Architecture: arch}}})
 	}
-	return index, nil
+	name, err := fullName(tag)
+	if err != nil {
+		return nil, err
+	}
+	index, entry := mutate.IndexMediaType(empty.Index, types.OCIImageIndex), images[0]
+	if len(images) > 1 {
+		entry = mutate.IndexAddendum{Add: mutate.AppendManifests(index, images...)}
+	}
+	entry.Annotations = map[string]string{tagAnnotation: tag, containerdAnnotation: name}
+	return mutate.AppendManifests(index, entry), nil
 }
 
 func image(arch, binary string) (v1.Image, error) {

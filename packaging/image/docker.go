@@ -31,7 +31,7 @@ func fullName(tag string) (string, error) {
 // writeDockerManifest adds manifest.json to the layout of a single image. The format cannot describe several architectures.
 func writeDockerManifest(dir string, index v1.ImageIndex) error {
 	listed, err := index.IndexManifest()
-	if err != nil || len(listed.Manifests) != 1 {
+	if err != nil || listed.Manifests[0].MediaType.IsIndex() {
 		return err
 	}
 	only := listed.Manifests[0]

@@ -89,18 +89,26 @@ func TestImage(t *testing.T) {
 	if !bytes.Equal(raw[0], raw[1]) {
 		t.Error("two images of the same binary differ")
 	}
-	m, err := load(t, out[0]).IndexManifest()
+	top, err := load(t, out[0]).IndexManifest()
+	if err != nil || len(top.Manifests) != 1 || top.Manifests[0].Annotations["org.opencontainers.image.ref.name"] != "kcoord:test" {
+		t.Fatalf("got %+v, %v, want one entry with the tag", top, err)
+	}
+	index, err := load(t, out[0]).ImageIndex(top.Manifests[0].Digest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := index.IndexManifest()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var platforms []string
 	for _, d := range m.Manifests {
-		platforms = append(platforms, d.Platform.String()+" "+d.Annotations["org.opencontainers.image.ref.name"])
+		platforms = append(platforms, d.Platform.String())
 	}
-	if got := fmt.Sprint(platforms); got != "[linux/amd64 kcoord:test linux/arm64 kcoord:test]" {
+	if got := fmt.Sprint(platforms); got != "[linux/amd64 linux/arm64]" {
 		t.Error(got)
 	}
-	img, err := load(t, out[0]).Image(m.Manifests[0].Digest)
+	img, err := index.Image(m.Manifests[0].Digest)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,11 +56,11 @@ func run(out, tag, from string, archs []string) (err error) {
 	if err := write(index, out); err != nil {
 		return err
 	}
-	digest, err := index.Digest()
+	listed, err := index.IndexManifest()
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s  %s\n", out, digest)
+	fmt.Printf("%s  %s\n", out, listed.Manifests[0].Digest) // the digest that a registry shows
 	return nil
 }
 
