@@ -69,7 +69,7 @@ func (f *PropertiesFile) Resolve(e properties.Entry) (value string, isFromVariab
 
 // ProviderFiles returns the files that the config providers have read so far.
 func (f *PropertiesFile) ProviderFiles() []string {
-	return slices.Sorted(maps.Keys(f.providers.opened))
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.providers.opened)), func(file string) bool { return f.providers.opened[file] == "" })
 }
 
 // readProperties opens a file, and returns its settings.

@@ -26,7 +26,7 @@ type providers struct {
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
 	size    int                          // the bytes of the files read and the values inserted so far; limited by maxProvidedBytes
 
-	opened    map[string]string // the text of each file that placeholders have named
+	opened    map[string]string // the text of each file that placeholders have named; "" if the file is missing
 	variables int               // how many placeholders have named a variable
 
 	allowlists     map[string]*topicregex.Regex // the compiled patterns, by the key that sets each
@@ -151,6 +151,7 @@ func (p *providers) fromDirectory(folder, name string, allowedPaths []string) (s
 	}
 	file := filepath.Join(folder, name)
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || filepath.Base(name) != name {
+		p.opened[file] = "" // it may appear later
 		return "", missingValue(folder + " has no file " + name)
 	}
 	text, err := p.read(file)
@@ -172,10 +173,10 @@ func (p *providers) read(file string) (string, error) {
 	return text, p.count(text)
 }
 
-// hasChangedFile reports whether a file that the providers have read has another text now, or can no longer be read.
+// hasChangedFile reports whether a file that the providers have read has another text now. A file that cannot be read has none.
 func (p *providers) hasChangedFile() bool {
 	for file, before := range p.opened {
-		if text, err := p.readText(file); err != nil || text != before {
+		if text, _ := p.readText(file); text != before {
 			return true
 		}
 	}

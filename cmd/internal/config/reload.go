@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -47,18 +48,26 @@ func (c Config) Reload(next Config) (Config, []Change) {
 // HasStaleSecrets reports whether the account may have a new secret, because a file of a config provider has changed.
 func (c Config) HasStaleSecrets() bool {
 	for key, s := range c.settings {
-		if k, _ := findKey(key); s.written != "" && k.isAccountSecret() {
+		if k, _ := findKey(key); s.written+s.unresolved != "" && k.isAccountSecret() {
 			return c.providers.hasChangedFile()
 		}
 	}
 	return false
 }
 
-// ReloadSecrets is like Reload, but ignores all settings other than the account's secrets.
-func (c Config) ReloadSecrets(next Config) (Config, []Change) {
+// ReloadSecrets is like Reload, but ignores all settings other than the account's secrets. It fails if a new secret cannot apply.
+func (c Config) ReloadSecrets(next Config) (_ Config, hasChanged bool, _ error) {
 	running, changes := c.reload(next, (*Key).isAccountSecret)
+	for _, change := range changes {
+		if reason := next.setting(change.Key).unresolved; reason != "" {
+			return c, false, fmt.Errorf("%s has a placeholder without a value, because %s", change.Key, reason)
+		}
+		if !change.Effective {
+			return c, false, errors.New("the user, the mechanism or the listeners have changed too: restart kcoord")
+		}
+	}
 	running.Ignored, running.Unsupported, running.Warnings = c.Ignored, c.Unsupported, c.Warnings
-	return running, changes
+	return running, changes != nil, nil
 }
 
 func (k *Key) isAccountSecret() bool { return k.Secret && k.Reloads }

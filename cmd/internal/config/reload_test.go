@@ -2,6 +2,8 @@ package config
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -138,17 +140,31 @@ func TestReloadSecrets(t *testing.T) {
 		t.Error("a change of the settings makes the secrets stale")
 	}
 	write(t, dir, "password", "second")
-	current, changes := before.ReloadSecrets(load(t, sources))
+	current, hasChanged, err := before.ReloadSecrets(load(t, sources))
 	if !before.HasStaleSecrets() || current.HasStaleSecrets() {
 		t.Errorf("the secrets are stale before the reload: %t, and after it: %t", before.HasStaleSecrets(), current.HasStaleSecrets())
 	}
-	if current.Account.SASL.Password != "second" || current.Group.MaxSize != 1 || len(changes) != 1 || !changes[0].Effective {
-		t.Errorf("%+v\n%v", current, changes)
+	if current.Account.SASL.Password != "second" || current.Group.MaxSize != 1 || !hasChanged || err != nil {
+		t.Errorf("%+v\n%v", current, err)
+	}
+
+	if err := os.Remove(filepath.Join(dir, "password")); err != nil {
+		t.Fatal(err)
+	}
+	withoutFile := load(t, sources)
+	if _, _, err := current.ReloadSecrets(withoutFile); !current.HasStaleSecrets() || !strings.Contains(fmt.Sprint(err), "has no file password") {
+		t.Errorf("got %v for a missing file", err)
+	}
+	if withoutFile.HasStaleSecrets() {
+		t.Error("a file that is still missing makes the secrets stale")
 	}
 
 	write(t, dir, "kcoord.yaml", settings+"upstream.sasl.username: b\n")
 	write(t, dir, "password", "of b")
-	if current, changes = current.ReloadSecrets(load(t, sources)); current.Account.SASL.Password != "second" || len(changes) != 1 || changes[0].Effective {
-		t.Errorf("the account has got the password of another user: %v", changes)
+	if !withoutFile.HasStaleSecrets() {
+		t.Error("the file has appeared unnoticed")
+	}
+	if _, _, err = current.ReloadSecrets(load(t, sources)); !strings.Contains(fmt.Sprint(err), "restart kcoord") {
+		t.Errorf("got %v for the password of another user", err)
 	}
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"maps"
 	"slices"
 
@@ -71,15 +70,15 @@ func (s *server) reloadSecrets() (changed bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	current, changes := previous.ReloadSecrets(next)
-	if slices.ContainsFunc(changes, func(c config.Change) bool { return !c.Effective }) {
-		return false, errors.New("the user, the mechanism or the listeners have changed too: restart kcoord")
+	current, changed, err := previous.ReloadSecrets(next)
+	if err != nil {
+		return false, err
 	}
 	if err := s.logins.update(previous, current); err != nil {
 		return false, err
 	}
 	s.setConfig(current)
-	return len(changes) > 0, nil
+	return changed, nil
 }
 
 // update applies the secrets that have changed. After an error, it has applied none.
