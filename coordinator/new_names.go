@@ -53,7 +53,10 @@ func (n *Node) LeaveToBroker(groups, txns *regexp.Regexp) {
 
 var anyName = regexp.MustCompile("")
 
-// NewNamesStayAtBroker reports whether the broker gets all new names of a kind, by the stored choice or by the settings.
+// LeaveAllToBroker leaves all new groups and transactional ids to the broker, for the reason that the error gives. With nil, that ends.
+func (n *Node) LeaveAllToBroker(obstacle error) { n.newNames.SetObstacle(obstacle) }
+
+// NewNamesStayAtBroker reports whether the broker gets all new names of a kind, for whatever reason.
 func (n *Node) NewNamesStayAtBroker(kind entity.Kind) bool {
 	return n.owners.Check() == nil && n.newNames.AllStay(kind)
 }
@@ -68,6 +71,9 @@ func (n *Node) MoveNewNames(ctx context.Context, o MoveOptions) (MoveReport, err
 		return MoveReport{}, err
 	}
 	atBroker := o.To == ownership.Broker
+	if err := n.newNames.Obstacle(); err != nil && !atBroker {
+		return moves.Refusal(err), nil
+	}
 	if n.newNames.IsStoredAtBroker(o.Kind) == atBroker {
 		return MoveReport{Status: MoveUnchanged}, nil
 	}

@@ -193,6 +193,18 @@ func TestClusterCanRefuseNewNames(t *testing.T) {
 	})
 }
 
+func TestObstacleLeavesNewNamesToTheBroker(t *testing.T) {
+	withOwners(t, func(t *testing.T, w *ownersWorld) {
+		w.Node.LeaveAllToBroker(errors.New("they verify"))
+		w.expectNew(ownership.Broker, ownership.Broker)
+		if r := w.moveNew(MoveOptions{Kind: entity.Group, To: ownership.Kcoord}, MoveRefused); r.Detail != "they verify" {
+			t.Errorf("the reason is %q", r.Detail)
+		}
+		w.Node.LeaveAllToBroker(nil)
+		w.expectNew(ownership.Kcoord, ownership.Kcoord)
+	})
+}
+
 // The stored form must not change, because later releases read it.
 func TestStoredOwnerOfNewNames(t *testing.T) {
 	withOwners(t, func(t *testing.T, w *ownersWorld) {

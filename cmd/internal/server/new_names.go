@@ -1,37 +1,32 @@
 package server
 
 import (
-	"regexp"
+	"errors"
 
-	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-var anyName = regexp.MustCompile("")
+// errBrokersVerify keeps a gateway from taking new names. The brokers would refuse the records of a transactional id of kcoord, and
+// an id of the brokers cannot commit offsets to a group of kcoord.
+var errBrokersVerify = errors.New("the brokers keep new groups and transactional ids while one of them has " + sidecars.VerificationKey +
+	"=true: set it to false once all producers connect through kcoord")
 
-// brokerTxns returns the pattern of the new transactional ids that stay with the broker.
-func (s *server) brokerTxns(c config.Config) *regexp.Regexp {
-	if s.brokersVerify.Load() {
-		return anyName
-	}
-	return c.BrokerTxns
-}
-
-// followVerification leaves all new transactional ids to the brokers while these verify transactions behind a gateway. They would
-// refuse the records of an id that kcoord coordinates.
+// followVerification applies errBrokersVerify while a broker behind a gateway verifies transactions.
 func (s *server) followVerification() {
-	verifies := s.isGateway() && s.bypassedVerification() != ""
-	if s.brokersVerify.Swap(verifies) == verifies {
-		return
+	var obstacle error
+	if s.isGateway() && s.bypassedVerification() != "" {
+		obstacle = errBrokersVerify
 	}
-	if verifies {
-		s.log.Info().Msgf("new transactional ids stay with the brokers while a broker has %s=true", sidecars.VerificationKey)
-	} else {
-		s.log.Info().Msgf("no broker has %s=true any more, so kcoord can coordinate transactions", sidecars.VerificationKey)
-	}
-	s.mu.Lock() // openNode holds it while it configures a new node
+	s.mu.Lock()
 	defer s.mu.Unlock()
+	switch {
+	case obstacle != nil && s.obstacle == nil:
+		s.log.Info().Msg(obstacle.Error())
+	case obstacle == nil && s.obstacle != nil:
+		s.log.Info().Msgf("no broker has %s=true any more, so kcoord can take new groups and transactional ids", sidecars.VerificationKey)
+	}
+	s.obstacle = obstacle
 	if node := s.nodes.open.Load(); node != nil {
-		node.LeaveToBroker(s.current.BrokerGroups, s.brokerTxns(s.current))
+		node.LeaveAllToBroker(obstacle)
 	}
 }

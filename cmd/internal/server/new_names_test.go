@@ -13,16 +13,16 @@ import (
 	"github.com/kcoord/kcoord/internal/cluster/sidecars"
 )
 
-func TestGatewayLeavesNewIDsToBrokersThatVerify(t *testing.T) {
+func TestGatewayLeavesNewNamesToBrokersThatVerify(t *testing.T) {
 	t.Parallel()
 	broker := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.BrokerConfigs(map[string]string{sidecars.VerificationKey: "true"})))
 	t.Cleanup(broker.Close)
 	n := addNode(t, nil, "gateway.listen=*=127.0.0.1:0 upstream="+broker.ListenAddrs()[0])
-	await := func(areIDsAtBroker bool) {
+	await := func(atBroker bool) {
 		t.Helper()
 		eventually(t, func() error {
 			got, err := adminpb.NewMovesClient(n.conn).DescribeNewNames(t.Context(), &adminpb.DescribeNewNamesRequest{})
-			if err != nil || got.NewTxnsAtBroker != areIDsAtBroker || got.NewGroupsAtBroker {
+			if err != nil || got.NewTxnsAtBroker != atBroker || got.NewGroupsAtBroker != atBroker {
 				return cmp.Or(err, fmt.Errorf("got %v", got))
 			}
 			return nil

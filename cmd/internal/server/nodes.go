@@ -42,7 +42,7 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	o.Topics, o.Catalog = s.upstream.Topics(), s.upstream.Topics().Catalog
 	o.IdleMemory, o.History, o.Space = s.idleMemory, s.historyConfig(c), s.space
 	if !s.isEmbedded {
-		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.connectToCluster, c.BrokerGroups, s.brokerTxns(c)
+		o.Cluster, o.BrokerGroups, o.BrokerTxns = s.connectToCluster, c.BrokerGroups, c.BrokerTxns
 		o.BeginsAtBroker = c.TakesPort && !c.WatchesOnly // clients can still reach the coordinators of the brokers that have not moved
 	}
 	if s.isSidecar() {
@@ -62,7 +62,8 @@ func (s *server) openNode(o coordinator.Options) (node *coordinator.Node, closeN
 	node.Configure(s.current.Group)                      // the settings may have changed meanwhile
 	node.LimitTxns(s.current.Txn.MaxTimeout, s.current.Txn.Expiration)
 	node.ConfigureHistory(s.historyConfig(s.current))
-	node.LeaveToBroker(s.current.BrokerGroups, s.brokerTxns(s.current))
+	node.LeaveToBroker(s.current.BrokerGroups, s.current.BrokerTxns)
+	node.LeaveAllToBroker(s.obstacle)
 	s.nodes.marker.Store(backup.NewMarker(o.Backend))
 	s.nodes.latest.Store(node)
 	s.nodes.open.Store(node)

@@ -51,7 +51,7 @@ func (s *server) reload(cause string) *adminpb.ReloadSettingsResponse {
 	s.lags.SetRules(current.LagRules)
 	s.upstream.Configure(current.TopicsRefresh, current.TopicsMaxAge)
 	if node := s.nodes.open.Load(); node != nil {
-		node.LeaveToBroker(current.BrokerGroups, s.brokerTxns(current))
+		node.LeaveToBroker(current.BrokerGroups, current.BrokerTxns)
 		node.ConfigureHistory(s.historyConfig(current))
 		node.ConfigureMirror(mirrorConfig(current.Mirror))
 	}

@@ -77,12 +77,11 @@ type server struct {
 	closers       []func(context.Context) error
 	coreClosers   int // closers[:coreClosers] close storage, the broker and the coordinator
 
-	isScopeNoted  atomic.Bool               // see noteFeaturesScope
-	problemSince  atomic.Pointer[time.Time] // nil: the readiness check has no problem
-	fileProblems  atomic.Pointer[[]string]  // the latest result of reloadFiles
-	hasTxnIDs     atomic.Bool               // see ownsTxnIDs
-	brokersVerify atomic.Bool               // see followVerification
-	checkCommand  string
+	isScopeNoted atomic.Bool               // see noteFeaturesScope
+	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
+	fileProblems atomic.Pointer[[]string]  // the latest result of reloadFiles
+	hasTxnIDs    atomic.Bool               // see ownsTxnIDs
+	checkCommand string
 
 	replicationInFile string // see replicationName
 
@@ -96,9 +95,10 @@ type server struct {
 	differences    []config.Difference // the differences from the brokers' settings, as last logged
 
 	// Only the goroutine of Run changes these fields.
-	mu      sync.Mutex
-	brokers config.Brokers
-	current config.Config // settings after the latest reload, with the limits that follow the brokers
+	mu       sync.Mutex
+	brokers  config.Brokers
+	current  config.Config // settings after the latest reload, with the limits that follow the brokers
+	obstacle error         // why the brokers keep all new names; see followVerification
 }
 
 // Options are what a command passes to Run.

@@ -51,7 +51,7 @@ func (c *checker) settings(ctx context.Context) {
 	case v == "false":
 		c.add(OK, "transaction.partition.verification.enable is false.")
 	default:
-		c.add(Warn, "transaction.partition.verification.enable is %s, so the broker would refuse the records of kcoord's transactions, and new transactional ids stay with the broker. "+
+		c.add(Warn, "transaction.partition.verification.enable is %s, so the broker would refuse the records of kcoord's transactions, and new groups and transactional ids stay with the broker. "+
 			"Set it to false once all producers connect through kcoord.", v)
 	}
 	if v, has := values[shardsKey]; has && v != strconv.Itoa(c.config.Shards) {

@@ -26,7 +26,7 @@ var choiceKeys = [2]string{entity.Group: "kcoord.new.groups", entity.Txn: "kcoor
 const toBroker, toKcoord = "broker", "kcoord"
 
 // NewNames decides which new groups and transactional ids stay with the broker. A name stays there if the stored choice for its
-// kind says so, or if it matches a pattern from the settings. NewNames is safe for concurrent use.
+// kind says so, if it matches a pattern from the settings, or while there is an obstacle. NewNames is safe for concurrent use.
 type NewNames struct {
 	// WasStored is true if OpenNewNames has found a choice.
 	WasStored bool
@@ -35,6 +35,7 @@ type NewNames struct {
 	storing  sync.Mutex
 	atBroker [2]atomic.Bool                   // by kind: the stored choice
 	patterns [2]atomic.Pointer[regexp.Regexp] // by kind; may hold nil
+	obstacle atomic.Pointer[error]
 }
 
 // OpenNewNames reads the stored choices.
@@ -90,6 +91,17 @@ func (n *NewNames) SetPatterns(groups, txns *regexp.Regexp) {
 	n.patterns[entity.Txn].Store(txns)
 }
 
+// SetObstacle leaves all new names to the broker, for the reason that the error gives. With nil, that ends.
+func (n *NewNames) SetObstacle(err error) { n.obstacle.Store(&err) }
+
+// Obstacle returns the latest argument of SetObstacle.
+func (n *NewNames) Obstacle() error {
+	if err := n.obstacle.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // HasPattern reports whether the settings leave some new names of a kind to the broker.
 func (n *NewNames) HasPattern(kind entity.Kind) bool { return n.patterns[kind].Load() != nil }
 
@@ -107,5 +119,5 @@ func (n *NewNames) AllStay(kind entity.Kind) bool {
 
 func (n *NewNames) stays(name entity.Name) bool {
 	pattern := n.patterns[name.Kind].Load()
-	return n.IsStoredAtBroker(name.Kind) || pattern != nil && pattern.MatchString(name.ID)
+	return n.IsStoredAtBroker(name.Kind) || n.Obstacle() != nil || pattern != nil && pattern.MatchString(name.ID)
 }
