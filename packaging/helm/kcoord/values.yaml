@@ -60,6 +60,7 @@ listeners: {}
 #    port: 9192
 #    basePort: 20000
 #    # Each of these three replaces the value of the first listener as a whole. Without it, that value applies.
+#    # With brokers, also set upstream. An account in brokers only asks for the brokers' addresses, so it needs no ACL.
 #    upstream: kafka:9094
 #    brokers: {sasl: {mechanism: SCRAM-SHA-512, secretName: kcoord-account}}
 #    tls: {secretName: kcoord-outside} # like clients.tls

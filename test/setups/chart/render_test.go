@@ -112,15 +112,17 @@ func TestBadListeners(t *testing.T) {
 	const ports, external = `"port": 9192, "basePort": 20000`, `"external": {"domain": "example.com", "brokerIds": [0]`
 	const restricted = external + `, "spec": {"loadBalancerSourceRanges": ["192.0.2.0/24"]}}`
 	for listeners, want := range map[string]string{
-		`"a": {"port": 9192}`:                                                 "basePort",
-		`"admin": {` + ports + `}`:                                            "admin",
-		`"a": {"port": 9095, "basePort": 20000}`:                              "the metrics and listeners.a both use the port 9095",
-		`"a": {"port": 9192, "basePort": 10099}`:                              "clients and listeners.a both use the port 10099",
-		`"a": {` + ports + `, "brokers": {}}`:                                 "upstream",
-		`"a": {` + ports + `, "tls": {"caSecretName": "a"}}`:                  "set listeners.a.tls.secretName",
-		`"a": {` + ports + `, "external": {"domain": "a"}}`:                   "brokerIds",
-		`"a": {` + ports + `, ` + external + `}}`:                             "open to everyone",
-		`"a": {` + ports + `, "tls": {"secretName": "a"}, ` + external + `}}`: "open to everyone",
+		`"a": {"port": 9192}`:      "basePort",
+		`"admin": {` + ports + `}`: "choose another name",
+		`"a": {` + ports + `, ` + external + `, "spec": {"type": "NodePort"}}}`:                                   "external.spec.type is managed by the chart",
+		`"a": {` + ports + `, "upstream": "a:1", "brokers": {"tls": {"enabled": true, "issuerSecretName": "a"}}}`: "set listeners.a.tls.caSecretName",
+		`"a": {"port": 9095, "basePort": 20000}`:                                                                  "the metrics and listeners.a both use the port 9095",
+		`"a": {"port": 9192, "basePort": 10099}`:                                                                  "clients and listeners.a both use the port 10099",
+		`"a": {` + ports + `, "brokers": {}}`:                                                                     "upstream",
+		`"a": {` + ports + `, "tls": {"caSecretName": "a"}}`:                                                      "set listeners.a.tls.secretName",
+		`"a": {` + ports + `, "external": {"domain": "a"}}`:                                                       "brokerIds",
+		`"a": {` + ports + `, ` + external + `}}`:                                                                 "open to everyone",
+		`"a": {` + ports + `, "tls": {"secretName": "a"}, ` + external + `}}`:                                     "open to everyone",
 		`"a": {` + ports + `, "upstream": "a:1", "brokers": {"sasl": {"mechanism": "PLAIN"}}, ` + external + `}}`: "open to everyone",
 		`"a": {` + ports + `, ` + restricted + `}, "b": {"port": 9193, "basePort": 21000, ` + restricted + `}`:    "both use the domain example.com",
 	} {

@@ -60,7 +60,7 @@ func followStrimziPage(t *testing.T, kafkaFile string, helmFlags ...string) {
 		r.moveClients()
 		r.take()
 		r.renewSecrets()
-		r.upgrade(`settings.broker\.groups=null`, `settings.broker\.transactional\.ids=null`)
+		r.upgrade(withoutIDsSetting, `settings.broker\.groups=null`)
 		r.expectHealth()
 		r.shop.finish()
 	})
@@ -118,9 +118,12 @@ func (r rollOut) moveClients() {
 	r.shop.awaitProgress()
 }
 
+const withoutIDsSetting = `settings.broker\.transactional\.ids=null`
+
 func (r rollOut) take() {
+	r.upgrade(withoutIDsSetting)
 	r.run("txns take .* --yes", "")
-	r.run("txns list", `(?m)^billing .* kcoord *$|(?m)^billing +kcoord +\w`)
+	r.run("txns list", `(?m)^billing .* kcoord$`)
 	r.run("groups take .* --yes", "")
 	r.expectHealth()
 }

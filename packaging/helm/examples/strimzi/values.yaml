@@ -19,6 +19,6 @@ settings:
   # If your Kafka resource sets these two, copy its values. kcoord cannot change them after its first start.
   offsets.topic.num.partitions: 50
   transaction.state.log.num.partitions: 50
-  # Remove these two in step 6. Until then, new groups and transactional ids stay with the brokers.
-  broker.groups: ".*"
-  broker.transactional.ids: ".*"
+  # These two leave new transactional ids and groups to the brokers.
+  broker.transactional.ids: ".*" # remove it in step 6
+  broker.groups: ".*" # remove it in step 7

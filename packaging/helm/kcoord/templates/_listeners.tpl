@@ -67,11 +67,20 @@ A watch has only that one, without the values that concern clients. Each listene
 {{- if and .tls.caSecretName (not .tls.secretName) }}
 {{- fail (printf "%stls.caSecretName needs a certificate for kcoord: set %[1]stls.secretName" ($path | default "clients.")) }}
 {{- end }}
+{{- if and .prefix $tls.issuerSecretName (not $sasl.mechanism) (not .tls.caSecretName) }}
+{{- fail (printf "%stls asks clients for no certificate, but the brokers need one: set %[1]stls.caSecretName" $path) }}
+{{- end }}
+{{- if and .prefix (has .name (list "kafka" "admin" "http" "quorum" "ssl")) }}
+{{- fail (printf "the chart needs the name of listeners.%s itself: choose another name" .name) }}
+{{- end }}
 
 {{- $used := list (print "port " (int .port)) }}
 {{- range untilStep (int .basePort) (add .basePort 100 | int) 1 }}{{ $used = append $used (print "port " .) }}{{ end }}
 {{- if .external }}
 {{- $used = append $used (print "domain " .external.domain) }}
+{{- range keys (pick (.external.spec | default dict) "type" "selector" "ports") }}
+{{- fail (printf "%sexternal.spec.%s is managed by the chart, which creates only load balancers: remove it" $path .) }}
+{{- end }}
 {{- if not (or (and .tls.secretName (or $sasl.mechanism .tls.caSecretName)) (dig "spec" "loadBalancerSourceRanges" list .external)) }}
 {{- fail (printf "%sexternal would be open to everyone: give the listener TLS with SASL or client certificates, or set %[1]sexternal.spec.loadBalancerSourceRanges" $path) }}
 {{- end }}
