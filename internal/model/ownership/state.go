@@ -295,7 +295,7 @@ func (s *State) Handle(now time.Time, has bool, req Request, write func(key, val
 			return ErrMoving
 		case r.IsFirst && isOutside != (r.Move.To == Kcoord):
 			return ErrWrongOwner
-		case r.IsFirst && r.Move.YieldsToCommits && s.hasCommitInFlight():
+		case r.IsFirst && r.Move.YieldsToCommits && s.hasCommitInFlight(now):
 			return ErrCommitInFlight
 		case r.IsFirst && r.Move.To == Broker:
 			s.drained = nil

@@ -75,8 +75,13 @@ func appendCommit(list []passedCommit, commit passedCommit) []passedCommit {
 	return append(list, commit)
 }
 
-func (s *State) hasCommitInFlight() bool {
-	return s.outside != nil && s.outside.commits != nil && len(s.outside.commits.inFlight) > 0
+// commitTimeout is Kafka's default of offsets.commit.timeout.ms. An older commit has its response, or never gets one. Nobody reports
+// the outcome if the broker's connection breaks, or if the follower that has forwarded the commit dies.
+const commitTimeout = 5 * time.Second
+
+func (s *State) hasCommitInFlight(now time.Time) bool {
+	return s.outside != nil && s.outside.commits != nil &&
+		slices.ContainsFunc(s.outside.commits.inFlight, func(c passedCommit) bool { return now.Sub(c.at) < commitTimeout })
 }
 
 // TxnCommits summarizes the group's transactional commits that kcoord has forwarded to the broker. The result is zero unless the

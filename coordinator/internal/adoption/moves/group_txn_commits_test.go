@@ -116,7 +116,7 @@ func TestTakeOfStoppedGroups(t *testing.T) {
 
 // TestTakeOfABusyTransactionalGroup has a producer whose TxnOffsetCommit is nearly always at the broker.
 func TestTakeOfABusyTransactionalGroup(t *testing.T) {
-	inWorld(t, "busy", func(w *world) {
+	inWorld(t, "busy, after a commit without a response", func(w *world) {
 		m := w.runningAtBroker(true)
 		w.owner("g", m.id)
 		var committed int64
@@ -124,6 +124,8 @@ func TestTakeOfABusyTransactionalGroup(t *testing.T) {
 		ask := func(p *history.Passage) ownership.Answer {
 			return w.kcoord.Owners(w.t.Context(), []ownership.Question{{Name: entity.Name{ID: "g"}, Passage: p}})[0]
 		}
+		ask(&history.Passage{ID: 2, By: history.Actor{TransactionalID: "x", MemberID: m.id}})
+		time.Sleep(5 * time.Second)
 		ctx, stop := context.WithCancel(w.t.Context())
 		producing.Go(func() {
 			for ctx.Err() == nil {
