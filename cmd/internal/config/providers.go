@@ -151,7 +151,9 @@ func (p *providers) fromDirectory(folder, name string, allowedPaths []string) (s
 	}
 	file := filepath.Join(folder, name)
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || filepath.Base(name) != name {
-		p.opened[file] = "" // it may appear later
+		if err != nil && filepath.Base(name) == name {
+			p.opened[file] = "" // it may appear later
+		}
 		return "", missingValue(folder + " has no file " + name)
 	}
 	text, err := p.read(file)
@@ -176,6 +178,9 @@ func (p *providers) read(file string) (string, error) {
 // hasChangedFile reports whether a file that the providers have read has another text now. A file that cannot be read has none.
 func (p *providers) hasChangedFile() bool {
 	for file, before := range p.opened {
+		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
+			continue // another read of a pipe could wait forever
+		}
 		if text, _ := p.readText(file); text != before {
 			return true
 		}
