@@ -75,8 +75,8 @@ func appendCommit(list []passedCommit, commit passedCommit) []passedCommit {
 	return append(list, commit)
 }
 
-// commitTimeout is Kafka's default of offsets.commit.timeout.ms. An older commit has its response, or never gets one. Nobody reports
-// the outcome if the broker's connection breaks, or if the follower that has forwarded the commit dies.
+// commitTimeout is Kafka's default of offsets.commit.timeout.ms. A commit that is older no longer counts as in flight. It stays
+// in the list for good if the broker's connection breaks, or if the follower that has forwarded it dies.
 const commitTimeout = 5 * time.Second
 
 func (s *State) hasCommitInFlight(now time.Time) bool {
