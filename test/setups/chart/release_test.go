@@ -5,8 +5,6 @@ package chart
 import (
 	"encoding/json"
 	"encoding/pem"
-	"io"
-	"log"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -23,7 +21,7 @@ import (
 // TestPublishedChartRunsItsImage publishes a release in a registry on loopback.
 func TestPublishedChartRunsItsImage(t *testing.T) {
 	const version, publish = "1.2.3-rc.1", "../../../scripts/publish.sh"
-	server := httptest.NewTLSServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	server := httptest.NewTLSServer(registry.New())
 	defer server.Close()
 	dir, host := t.TempDir(), server.Listener.Addr().String()
 	authority := write(t, filepath.Join(dir, "ca.crt"), string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
