@@ -20,7 +20,6 @@ import (
 //
 //	docs FILE [REGEXP]  run the commands in the code blocks of a Markdown file ("    $ COMMAND"), and compare their output
 //	                    with the lines that follow. Leave out the lines that match. With -update, write the output into the file
-//	docs FILE:N         the same, but only below the heading that begins with "N."
 //	docs-settings FILE [OLD NEW]…
 //	                    write the page's first YAML block into kcoord.yaml, with each text OLD replaced by NEW
 //	docs-grpcurl FILE   send the ListGroups request of the page's grpcurl line to $ADMIN, and print the response
@@ -53,23 +52,18 @@ func findInPage(ts *testscript.TestScript, page, pattern string) []string {
 }
 
 func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
-	page, step, _ := strings.Cut(args[0], ":")
+	page := args[0]
 	raw, err := os.ReadFile(page)
 	ts.Check(err)
 	lines := strings.Split(string(raw), "\n")
 	var out []string
 	var wrong string // commands with another output than documented
-	isSelected, commands := step == "", 0
 	for i := 0; i < len(lines); i++ {
 		out = append(out, lines[i])
-		if step != "" && strings.HasPrefix(lines[i], "#") {
-			isSelected = strings.Contains(lines[i], "# "+step+". ")
-		}
 		command, is := strings.CutPrefix(lines[i], "    $ ")
-		if !is || !isSelected {
+		if !is {
 			continue
 		}
-		commands++
 		n := outputLines(lines[i+1:])
 		documented := strings.Join(lines[i+1:i+1+n], "\n")
 		var got string
@@ -92,13 +86,11 @@ func runDocumented(ts *testscript.TestScript, _ bool, args []string) {
 		i += n
 	}
 	switch {
-	case step != "" && commands == 0:
-		ts.Fatalf("%s has no commands in step %s", page, step)
 	case wrong == "":
 	case *update:
 		ts.Check(os.WriteFile(page, []byte(strings.Join(out, "\n")), 0o644))
 	default:
-		ts.Fatalf("%s is out of date (repeat this test with -update). These commands print something else:\n%s", args[0], wrong)
+		ts.Fatalf("%s is out of date (repeat this test with -update). These commands print something else:\n%s", page, wrong)
 	}
 }
 

@@ -35,11 +35,9 @@ func TestExamplesWithKafka(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"kafka":            func(ts *testscript.TestScript, _ bool, _ []string) { restartKafka(t, ts, jars) },
 			"compose-settings": applyComposeSettings,
-			"docs":             runDocumented,
 			"docs-example":     buildExample,
 			"docs-properties":  appendDocumentedProperties,
 			"docs-settings":    saveDocumentedSettings,
-			"docs-shell":       openShell,
 			"eventually":       eventually,
 			"free-address":     setFreeAddresses,
 		},
