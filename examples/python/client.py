@@ -1,6 +1,6 @@
 """List the offsets of all groups, and plan a downgrade. This changes nothing.
 
-docs/coordinator/api.md#python shows how to generate the modules admin_*.
+README.md shows how to generate the modules admin_*.
 """
 
 import argparse

@@ -27,6 +27,8 @@ var (
 func TestPage(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/coordinator/api.md")
 	rig.Check(t, err)
+	python, err := os.ReadFile("../../../examples/python/README.md") // it continues the page
+	rig.Check(t, err)
 	node := rig.NewDev(t, nil)
 	node.Start()
 	startApplication(t, node)
@@ -43,7 +45,7 @@ func TestPage(t *testing.T) {
 		return cmd
 	}
 
-	for _, block := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+	for _, block := range codeBlock.FindAllStringSubmatch(string(page)+string(python), -1) {
 		if block[1] == "sh" {
 			rig.Output(t, shell(block[2]))
 			continue
