@@ -12,7 +12,7 @@ import (
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
 
-// TestGoBack follows docs/reference/releases.md with data that the current build has written from the first start on. A transaction
+// TestGoBack follows docs/operate/upgrade.md with data that the current build has written from the first start on. A transaction
 // stays open across each change of the release.
 func TestGoBack(t *testing.T) {
 	settings := rig.Settings{"transaction.offset.commit.legacy": "allow"}
