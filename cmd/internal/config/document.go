@@ -32,9 +32,7 @@ func Document(w io.Writer) error {
 	d.line("In YAML, `${properties:KEY}` stands for the value of that key in the properties file, such as the broker's `ssl.keystore.password`. It must be the setting's whole value.")
 	d.line("If KEY begins with `listener.name.NAME.` and the file lacks it, kcoord looks up KEY without that prefix. If the file lacks both, a setting with the same name as KEY keeps its default.")
 	d.line("")
-	d.line("Save files as UTF-8, or as UTF-16 with a byte order mark. kcoord refuses a value in another encoding, and a value in YAML that begins with `*`")
-	d.line("and has no quotes. Comments and ignored keys may have any encoding. So that a sidecar does not keep its broker down, `kcoord serve` starts")
-	d.line("despite these two faults, and logs a warning. It then reads the value as Latin-1, or as if it had quotes. `kcoord check` and a reload fail.")
+	d.line("Save files as UTF-8, or as UTF-16 with a byte order mark. In YAML, put quotes around a value that begins with `*`.")
 	d.line("")
 	d.line("Durations and sizes can have units: `history.retention.ms: 30d`, `history.max.bytes: 2GiB`. Durations take `ms`, `s`, `m`, `h`, `d` and `w`.")
 	d.line("Sizes take `KiB`, `MiB`, `GiB` and `TiB`, or `kB`, `MB`, `GB` and `TB` for powers of 1000. Keep units out of a file that a broker reads too.")
@@ -51,19 +49,21 @@ func Document(w io.Writer) error {
 	d.line("")
 	d.limits()
 	d.line("## kcoord's own settings")
-	d.section(slices.Concat(ownKeys(), sidecarKeys(), legacyCommitKeys(), legacyClientKeys()))
+	d.ownSection(slices.Concat(ownKeys(), sidecarKeys(), legacyCommitKeys(), legacyClientKeys()),
+		"http.page.enable", "log.format", "shutdown.timeout.ms", "topics.refresh.interval.ms", "topics.max.age.ms",
+		"idle.memory.max.bytes", "watch.enable", "offsets.mirror.interval.ms", "history.sample.interval.ms",
+		"transaction.stale.connection.fencing", "transaction.version")
 	d.security()
 	d.line("")
 	d.line("## Settings of a quorum")
 	d.line("")
 	d.line("[A quorum](../operate/quorum.md) uses Kafka's names without `controller.`, and has shorter timeouts. kcoord ignores `controller.quorum.*` in a")
 	d.line("properties file, because the file may be the broker's.")
-	d.section(quorumKeys())
+	d.ownSection(quorumKeys(), "quorum.election.timeout.ms", "quorum.request.timeout.ms", "quorum.snapshot.max.bytes.per.second")
 	d.line("")
 	d.line("## Kafka's settings")
 	d.line("")
 	d.line("Names, defaults and limits are the same as in Apache Kafka 4.4.0.")
-	d.line("There are at most 16384 shards of each kind. A duration of more than 100 years counts as 100 years.")
 	d.kafkaSection(kafkaKeys(), "max.connections", "node.id", "group.initial.rebalance.delay.ms", "offsets.topic.num.partitions", "num.partitions",
 		"auto.create.topics.enable", "group.coordinator.rebalance.protocols", "group.consumer.assignors", "transaction.state.log.num.partitions")
 	d.line("")
@@ -73,8 +73,7 @@ func Document(w io.Writer) error {
 	d.line("`consumer.assignment.interval.ms`. Set them with `kafka-configs.sh --entity-type groups`. The brokers store them, and need Kafka 4.0")
 	d.line("or later for that. kcoord reads them with [its account](../operate/security.md#grant-its-rights).")
 	d.line("")
-	d.line("A change through kcoord applies from the group's next heartbeat on. A change directly at a broker takes about 10 s, and longer with")
-	d.line("thousands of groups. kcoord keeps the values within its own `group.consumer.min.*` and `group.consumer.max.*`.")
+	d.line("kcoord keeps the values within its own `group.consumer.min.*` and `group.consumer.max.*`.")
 	return d.err
 }
 
@@ -115,7 +114,13 @@ func (d *document) security() {
 	d.line("")
 	d.line("The prefix `listener.name.NAME.` sets `ssl.*`, `upstream`, `upstream.*`, `gateway.*` or `max.connections` for one listener. A key without the prefix applies")
 	d.line("to all other listeners, except that `gateway.*` applies only to the first one.")
-	d.section(securityKeys())
+	d.ownSection(securityKeys(),
+		"upstream.sasl.kerberos.service.name", "upstream.sasl.kerberos.principal", "upstream.sasl.kerberos.keytab",
+		"upstream.sasl.client.callback.handler.class", "upstream.sasl.oauthbearer.token.endpoint.url",
+		"upstream.sasl.oauthbearer.client.credentials.client.id", "upstream.sasl.oauthbearer.client.credentials.client.secret",
+		"upstream.sasl.oauthbearer.scope", "upstream.sasl.oauthbearer.header.urlencode",
+		"upstream.sasl.login.callback.handler.class", "upstream.issuer.validity.ms", "authorization.cache.allow.ms",
+		"authorization.cache.deny.ms", "authentication.timeout.ms", "sasl.server.max.receive.size")
 	d.line("")
 	d.line("## TLS")
 	d.line("")
@@ -151,10 +156,22 @@ func (d *document) section(keys []Key) {
 // kafkaSection writes a section about Kafka's keys. It describes only the keys in special, for which Kafka's documentation is not
 // enough. It lists the other keys by name.
 func (d *document) kafkaSection(keys []Key, special ...string) {
+	isDescribed := func(name string) bool { return slices.Contains(special, name) }
+	d.sectionAndList(keys, isDescribed, "These have Kafka's meaning, which `kcoord config explain KEY` describes:")
+}
+
+// ownSection writes a section about kcoord's keys. It lists the keys in rare only by name.
+func (d *document) ownSection(keys []Key, rare ...string) {
+	isDescribed := func(name string) bool { return !slices.Contains(rare, name) }
+	d.sectionAndList(keys, isDescribed, "Few set-ups need these settings, which `kcoord config explain KEY` describes:")
+}
+
+// sectionAndList writes a table of the described keys, and then the names of the others below the given sentence.
+func (d *document) sectionAndList(keys []Key, isDescribed func(name string) bool, sentence string) {
 	var described []Key
 	var names []string
 	for _, key := range keys {
-		if slices.Contains(special, key.Name) {
+		if isDescribed(key.Name) {
 			described = append(described, key)
 		} else {
 			names = append(names, markedName(byName[key.Name]))
@@ -162,7 +179,7 @@ func (d *document) kafkaSection(keys []Key, special ...string) {
 	}
 	d.section(described)
 	d.line("")
-	d.line("These have Kafka's meaning, which `kcoord config explain KEY` describes:")
+	d.line(sentence)
 	d.line("")
 	d.line(strings.Join(names, ",\n") + ".")
 }
