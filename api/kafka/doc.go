@@ -50,4 +50,13 @@
 //
 // A panic closes its connection. Each goroutine of a connection catches panics, and reply callbacks use Call.Guard.
 // So code for requests must release locks, memory and writes in flight with defer.
+//
+// # Differences from Kafka
+//
+// docs/reference/differences.md lists the main ones. These are intended too:
+//
+//   - A gateway closes a client's connection to the coordinator if the client has logged in with SASL at a broker that stops.
+//     Most libraries reconnect without a rebalance.
+//   - kafka-features describe shows transaction.version 1 instead of 2 if kcoord's own feature level or its settings rule out
+//     version 2.
 package kafka

@@ -73,4 +73,13 @@
 //     the last second, and the connection has committed for the old topic, has not fetched, and lowers no offset or leader epoch.
 //     The next commit counts for the new topic. Kafka keeps the first one.
 //   - An older producer epoch is refused only while the group's shard has pending offsets of that producer.
+//   - The max.message.bytes of __consumer_offsets is clamped to between 1 and 64 MiB, and applies before compression.
+//   - A regular expression gets INVALID_REGULAR_EXPRESSION if it is longer than 32,767 bytes, nests parentheses more than 100
+//     deep, or expands too far. If matching takes more than 10 s, the expression keeps the topics that it matched before, or is
+//     refused if it is new.
+//   - A member gets UNKNOWN_MEMBER_ID if its group is missing after a restore, or has another type at the broker. So it joins
+//     again. Kafka answers GROUP_ID_NOT_FOUND, which stops the client.
+//   - A member of a consumer group gets new partitions only when it can fetch their offsets. Kafka assigns them at once.
+//   - Jumps of the clock, and stops of more than 30 minutes, do not count towards the retention of offsets and transactional ids.
+//     So these expire up to one retention time later than in Kafka.
 package group

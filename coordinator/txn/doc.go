@@ -57,4 +57,5 @@
 //   - A transactional Produce with null records for a partition closes its connection, because the transaction must know
 //     whether its records were written.
 //   - Version 2 is served even if the brokers are older than Kafka 4 or have transaction.version 0. It is not announced.
+//   - A commit of a transaction that the coordinator has aborted gets PRODUCER_FENCED. Kafka answers INVALID_TXN_STATE.
 package txn

@@ -19,4 +19,14 @@
 //
 // Some requests need a right either on the cluster or on a topic. With allow.everyone.if.no.acl.found=true, a resource without
 // ACLs gives that right. kcoord finds out about the setting by testing a right on such a resource.
+//
+// # Differences from Kafka
+//
+// docs/reference/differences.md lists the main ones. These are intended too:
+//
+//   - If a streams member may not create a missing internal topic, its connection is closed until the topic exists. Kafka lets
+//     the member wait.
+//   - If a regular expression in a group of the broker matches a hidden topic, the member's assignment lacks that topic, but the
+//     group still counts it as assigned. Kafka ignores the topic.
+//   - The authorized operations in a response, and the settings of a new topic, are the broker's answer for kcoord's address.
 package hostacl
