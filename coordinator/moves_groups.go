@@ -39,9 +39,8 @@ type MoveOptions struct {
 	Kind   entity.Kind
 	To     ownership.Owner // Kcoord or Broker
 	DryRun bool            // only check the moves
-	// Force applies only to groups, and overrides two safety checks. kcoord takes a group from the broker even if kcoord might
-	// refuse the group's transactional commits afterwards. And it gives a group back even if the application may have skipped the
-	// records of a refused commit.
+	// Force applies only to takes of groups. kcoord then takes a group even if it might refuse the group's transactional commits
+	// afterwards. It also takes a group without members if it cannot read __consumer_offsets.
 	Force bool
 	// Now applies only to transactional ids. With it, a move does not wait until the producer is due to get a new producer id.
 	// The move waits only for the end of an open transaction, and a running producer gets one abortable error.

@@ -45,7 +45,7 @@ func (c *cures) PlanCure(ctx context.Context, req *adminpb.PlanCureRequest) (*ad
 // ApplyCure makes kcoord accept a group's transactional commits again. It first fences the producers whose commits were refused,
 // and sets the offsets of the plan.
 func (c *cures) ApplyCure(ctx context.Context, req *adminpb.CurePlan) (*adminpb.ApplyCureResponse, error) {
-	offsets := planOf(&adminpb.OffsetsPlan{Group: req.GetGroup(), Changes: req.GetChanges(), Reason: new("")})
+	offsets := planOf(&adminpb.OffsetsPlan{Group: req.GetGroup(), Changes: req.GetChanges()})
 	plan := &plans.CurePlan{Plan: *offsets, Refusals: req.GetRefusals(), NeedsChoice: req.GetNeedsChoice()}
 	applied, err := c.planner.ApplyCure(ctx, plan, actorOf(ctx), caller(ctx))
 	for _, id := range applied.Fenced {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -102,10 +103,41 @@ func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, miss
 	req := fetchRequest([]string{id}, s)
 	for i, o := range missing {
 		if i == 0 || o.Topic != missing[i-1].Topic { // one partition per topic is enough, because ACLs apply to whole topics
-			req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
-			req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: o.Topic, Partitions: []int32{o.Partition}})
+			addTopic(req, o.Topic, []int32{o.Partition})
 		}
 	}
+	return checkPartitions(ctx, broker, req)
+}
+
+// CheckNoHiddenTopics tests whether kcoord's account may see a group's offsets in a topic that has no ACLs of its own. If not, it
+// returns kerr.TopicAuthorizationFailed.
+func CheckNoHiddenTopics(ctx context.Context, b Brokers, id string) error {
+	unknown := []Offset{{Topic: rand.Text() + "-kcoord-check"}}
+	return CheckNoneHidden(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, IgnorePending)
+}
+
+// CheckNonePending fails with kerr.UnstableOffsetCommit if an open transaction has an offset for the group. It names all
+// partitions of the cluster, because a request for all offsets omits the partitions that have only a pending offset.
+func CheckNonePending(ctx context.Context, broker kmsg.Requestor, id string) error {
+	all, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	req := fetchRequest([]string{id}, RequireStable)
+	for _, t := range all.Topics {
+		addTopic(req, textOf(t.Topic), convert(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) int32 { return p.Partition }))
+	}
+	return checkPartitions(ctx, broker, req)
+}
+
+// addTopic adds partitions to a request for one group, in the forms of all versions.
+func addTopic(req *kmsg.OffsetFetchRequest, topic string, partitions []int32) {
+	req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic, Partitions: partitions})
+	req.Groups[0].Topics = append(req.Groups[0].Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: topic, Partitions: partitions})
+}
+
+// checkPartitions sends a request for one group, and returns the first error of its partitions.
+func checkPartitions(ctx context.Context, broker kmsg.Requestor, req *kmsg.OffsetFetchRequest) error {
 	answers, err := sendFetch(ctx, broker, req)
 	if err != nil {
 		return err

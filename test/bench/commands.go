@@ -51,7 +51,8 @@ func (b *bench) runCommands(results *table, column int, executable string, group
 	time.Sleep(idleTurns * b.turn)
 	run("groups", "give-back", clients.prefix()+".*")
 	b.checkServer(s, clients.verify())
-	run("offsets", "import", "--from", broker.Client.Address)
+	_, err := s.kcoord.Admin("groups", "take", "--yes", clients.prefix()+".*")
+	b.checkServer(s, err)
 	run("offsets", "reset", "--all-groups", "--all-topics", "--to-earliest")
 	if err := clients.verify(); !errors.Is(err, errWrongOffset) {
 		b.t.Fatalf("%s: the reset has changed no offset: %v", s.name, err)

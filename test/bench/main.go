@@ -50,7 +50,7 @@ var modes = slices.Concat(scaleModes, []mode{
 	{"consumers", "consumer groups of KIP-848, beside Kafka", (*bench).consumers, false},
 	{"age", "age of the mirror while all groups are busy", (*bench).mirrorAge, false},
 	{"watch", "the first read, CPU time and memory of kcoord watch, and its views", (*bench).watch, false},
-	{"commands", "take, give-back, import, reset and undo for ten times -groups, beside a commit for each group; also with -against", (*bench).commands, false},
+	{"commands", "take, give-back, reset and undo for ten times -groups, beside a commit for each group; also with -against", (*bench).commands, false},
 	{"exporter", "the requests of a lag exporter for ten times -groups, as a ratio to the Kafka behind kcoord", (*bench).exporter, false},
 	{"refusals", "a refused commit in a small and in a large group", (*bench).refusals, false},
 	{"history", "CPU for the history of -groups, beside that of a tenth of them", (*bench).history, false},

@@ -437,11 +437,8 @@ type OffsetsClient interface {
 	//   FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
 	//                        topics that they do not subscribe to (KIP-496).
 	//   FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
-	// A plan with "at_broker" is checked, committed at the broker, and read back. The broker cannot make that atomic:
+	// A plan changes no owner. For a group of the broker, it is checked, committed there, and read back. That is not atomic:
 	//   ABORTED              the broker has only some of the changes, or kcoord cannot tell
-	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
-	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
-	// An import needs "overwrite" to lower one of the broker's offsets.
 	ApplyOffsets(ctx context.Context, in *OffsetsPlan, opts ...grpc.CallOption) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(ctx context.Context, in *CheckOffsetsRequest, opts ...grpc.CallOption) (*CheckOffsetsResponse, error)
@@ -517,11 +514,8 @@ type OffsetsServer interface {
 	//   FAILED_PRECONDITION  the group has members (details: GroupInUse). Members do not prevent the deletion of offsets of
 	//                        topics that they do not subscribe to (KIP-496).
 	//   FAILED_PRECONDITION  an offset has changed since the plan was made (details: OffsetsDiffer)
-	// A plan with "at_broker" is checked, committed at the broker, and read back. The broker cannot make that atomic:
+	// A plan changes no owner. For a group of the broker, it is checked, committed there, and read back. That is not atomic:
 	//   ABORTED              the broker has only some of the changes, or kcoord cannot tell
-	// Any other plan for a group of the broker is an import, and makes kcoord the owner. It is refused with
-	// FAILED_PRECONDITION unless it sets all partitions for which the broker has offsets, and no member passes through kcoord.
-	// An import needs "overwrite" to lower one of the broker's offsets.
 	ApplyOffsets(context.Context, *OffsetsPlan) (*ApplyOffsetsResponse, error)
 	// CheckOffsets makes the checks of ApplyOffsets and returns its errors, but changes nothing.
 	CheckOffsets(context.Context, *CheckOffsetsRequest) (*CheckOffsetsResponse, error)

@@ -31,6 +31,7 @@ type MovesRequest struct {
 	// Only for transactional ids: do not wait for their producers. A running producer then gets one abortable error.
 	Now bool `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
 	// Only for groups: also take those whose transactional commits kcoord may refuse, because they name no member.
+	// If kcoord cannot read __consumer_offsets, also take groups without members.
 	Force bool `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
 	// First store that "to" gets all new groups, or all new transactional ids. Set only the field of the request's kind.
 	// To move everything, send one request with only this field. Then list the existing names, and move them.

@@ -21,7 +21,7 @@ const groupTool = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 
 // TestMigration follows docs/coordinator/sidecar.md and docs/coordinator/adoption.md: from a plain Kafka to Kafka with kcoord, and back. The
 // consumer of the group "live" runs all the time, and its group is moved. The consumers of the group "reading" stop
-// between the steps, and its offsets are copied. Both must read every record exactly once.
+// between the steps, and its offsets are exported. Both must read every record exactly once.
 func TestMigration(t *testing.T) {
 	b := rig.NewBrokers(t, 1, quickSettings)[0]
 	b.Settings["inter.broker.listener.name"] = b.Client.Name // as with a single listener
@@ -70,16 +70,9 @@ func TestMigration(t *testing.T) {
 	kcoord.Start()
 	a.process(5)
 
-	// Copy the offsets of "reading" for the first time: first the plan, then the copy.
-	importReading := []string{"offsets", "import", "--from", upstream, "--group", "reading", "--yes"}
-	rig.Expect(t, must(kcoord.Admin(importReading[:6]...)), planned)
-	rig.Expect(t, must(kcoord.Admin(importReading...)), copied)
-	a.process(5) // still with the broker's coordinator
-	rig.Expect(t, must(kcoord.Admin(importReading...)), copied)
-
 	// 3. Let the broker advertise kcoord's address.
 	restart(front)
-	rig.Expect(t, must(kcoord.Admin(importReading...)), `There is nothing to copy.`)
+	rig.Expect(t, move("take", "reading"), `Moved 1 group to kcoord.`)
 	rig.Expect(t, check(), `OK    Broker 1 advertises kcoord's address`, `OK    The brokers' verification of transactions is on, and reaches kcoord`)
 	live.process(6)
 	rig.Expect(t, must(kcoord.Admin("groups", "list")), `(?m)^live +Stable +1 +0 +classic +broker\b`, `(?m)^reading +Empty .* kcoord`)

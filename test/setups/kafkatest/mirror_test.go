@@ -87,7 +87,7 @@ func TestCommandsWaitForMirror(t *testing.T) {
 	s, group := startWithSlowMirror(t), t.Name()
 	topic := s.newTopic("records").Name
 	s.commitAtBroker(group, topic, 1000)
-	outputOf(t)(s.Admin("offsets", "import", "--from", string(s.broker.Direct), "--group", group, "--yes"))
+	outputOf(t)(s.Admin("groups", "take", group, "--yes"))
 	outputOf(t)(s.Admin("offsets", "set", group, topic+":0=0", "--yes"))
 	s.expectAtBroker(group, topic, 0)
 
@@ -98,32 +98,27 @@ func TestCommandsWaitForMirror(t *testing.T) {
 	awaitOffset(t, s.broker.Direct, group, topic, -1)
 }
 
-// TestImportOfLowerOffsets follows each of the two ways that the refusal names.
 func TestImportOfLowerOffsets(t *testing.T) {
 	s, must := startWithSlowMirror(t), outputOf(t)
-	topic, kept, lowered := s.newTopic("records").Name, t.Name()+"-kept", t.Name()+"-lowered"
+	topic, left, taken := s.newTopic("records").Name, t.Name()+"-left", t.Name()+"-taken"
 	other, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, topic))
 	rig.Check(t, err)
 	defer other.Close()
 	source := other.ListenAddrs()[0]
-	importOf := func(group string, flags ...string) (string, error) {
-		return s.Admin(append([]string{"offsets", "import", "--from", source, "--group", group, "--yes"}, flags...)...)
-	}
-	for _, group := range []string{kept, lowered} {
+	for _, group := range []string{left, taken} {
 		s.commitAtBroker(group, topic, 1000)
 		rig.Check(t, rig.Address(source).Commit(group, topic, 10))
-		refusal, _ := importOf(group)
-		rig.Expect(t, refusal, "first run `kcoord groups take "+group+" --admin \\S+`; to lower it, add --overwrite")
 	}
+	must(s.Admin("groups", "take", taken, "--yes"))
 
-	must(s.Admin("groups", "take", kept, "--yes"))
-	rig.Expect(t, must(importOf(kept)), "There is nothing to copy")
-	awaitOffset(t, s.Address, kept, topic, 1000)
-
-	must(importOf(lowered, "--overwrite"))
-	s.expectAtBroker(lowered, topic, 10)
-	must(s.Admin("offsets", "undo", lowered, "--yes", "--force"))
-	awaitOffset(t, s.Address, lowered, topic, 1000)
+	rig.Expect(t, must(s.Admin("offsets", "import", "--from", source, "--yes")), "There is nothing to copy")
+	rig.Expect(t, must(s.Admin("offsets", "import", "--from", source, "--yes", "--overwrite")), "Copied 2 offsets of 2 groups")
+	rig.Expect(t, must(s.Admin("groups", "list", "--owner", "broker")), left)
+	for _, group := range []string{left, taken} {
+		s.expectAtBroker(group, topic, 10)
+		must(s.Admin("offsets", "undo", group, "--yes", "--force"))
+		awaitOffset(t, s.Address, group, topic, 1000)
+	}
 }
 
 // TestConsumerSurvivesLoss sends a heartbeat of kcoord's member to the broker. Any other error would end the client.

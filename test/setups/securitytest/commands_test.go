@@ -84,6 +84,7 @@ func TestCopyOffsets(t *testing.T) {
 			"sasl.jaas.config=ScramLoginModule required \\\n username=%q password=%[2]q;\n", rig.SecuredFile("ca.crt"), user), 0o600))
 		return append(args, "--command-config", path, "--admin", n.Settings["admin"], "--group", name, "--yes")
 	}
+	rig.Check(t, kadm.NewClient(withCertificate.client(t, n.at)).CommitAllOffsets(ctx, name, kadm.Offsets{name: {0: {At: 0, LeaderEpoch: -1}}}))
 	rig.Check(t, k.admin.CommitAllOffsets(ctx, name, kadm.Offsets{name: {0: {At: 1, LeaderEpoch: -1}}}))
 	expectOutput(t, false, "uses TLS", nil, "offsets", "import", "--from", direct, "--admin", n.Settings["admin"])
 	expectOutput(t, false, "would hide some offsets", nil, as("none", "offsets", "import", "--from", direct)...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -130,7 +131,9 @@ func (k *cluster) testHiddenTopics(t *testing.T, n *node, settings rig.Settings)
 	}
 	k.addACL(t, allow, "kcoord", rig.OnTopic("owned", read), kmsg.ACLResourcePatternTypeLiteral)
 	k.addACL(t, allow, "kcoord", rig.OnTopic("team-", read), kmsg.ACLResourcePatternTypePrefixed)
-	expectOutput(t, true, "Copied 3 offsets", nil, k.importAs(t, "kcoord", n)...)
+	if out := expectOutput(t, true, "nothing to copy", nil, k.importAs(t, "kcoord", n)...); !regexp.MustCompile(`\bold +Empty +3 `).MatchString(out) {
+		t.Errorf("the import does not see all offsets of the group old: %s", out)
+	}
 	if kept, err := admin.FetchOffsets(testContext(t), "kept"); len(kept) != 3 {
 		t.Errorf("offsets %v, %v", kept, err)
 	}

@@ -61,13 +61,6 @@ func (in *Inspector) CheckNoHiddenOffsets(ctx context.Context, g *Group) {
 	}
 }
 
-// CheckNoHiddenTopics tests whether kcoord's account may see a group's offsets in a topic that has no ACLs of its own. If not, it
-// returns kerr.TopicAuthorizationFailed.
-func CheckNoHiddenTopics(ctx context.Context, b cluster.Brokers, id string) error {
-	unknown := []cluster.Offset{{Topic: rand.Text() + "-kcoord-check"}}
-	return cluster.CheckNoneHidden(ctx, cluster.CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, cluster.IgnorePending)
-}
-
 // ErrHiddenTxns means that kcoord's account may not describe all transactional ids. Its text must contain the name of Kafka's
 // error code, because the command kcoord txns take searches for it.
 var ErrHiddenTxns = fmt.Errorf("kcoord's account may not see all transactional ids (%s): give it the right Describe on all transactional ids",

@@ -45,7 +45,7 @@ type Flags struct {
 // Take moves groups from the broker to kcoord.
 type Take struct {
 	Flags
-	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications."`
+	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications. If kcoord cannot read __consumer_offsets, also take groups without members. That misses the offsets of topics that an ACL hides from kcoord."`
 }
 
 // Run prints the plan and applies it.

@@ -3,7 +3,6 @@ package offsets
 import (
 	"context"
 	"io"
-	"slices"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/cli"
@@ -24,22 +23,7 @@ func (f *applyCommand) Run(ctx context.Context, a *cli.AdminFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := markOwner(ctx, a, plan); err != nil {
-		return err
-	}
 	return cli.ApplySaved(ctx, a, &f.ChangeFlags, plan)
-}
-
-// markOwner sets plan.AtBroker if the broker owns the group now. Without that field, kcoord would treat the plan as an import
-// into kcoord.
-func markOwner(ctx context.Context, a *cli.AdminFlags, plan *adminpb.OffsetsPlan) error {
-	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
-		resp, err := api.DescribeGroups(ctx, &adminpb.DescribeGroupsRequest{Groups: []string{plan.GetGroup()}})
-		if slices.ContainsFunc(resp.GetGroups(), (*adminpb.DescribedGroup).GetAtBroker) || plan.GetAtBroker() {
-			plan.AtBroker, plan.Reason = new(true), new(plan.GetReason())
-		}
-		return err
-	})
 }
 
 func askPlan(ctx context.Context, api cli.API, req *adminpb.PlanOffsetsRequest) (*adminpb.OffsetsPlan, error) {

@@ -13,12 +13,12 @@ import (
 // per broker.
 const groupsPerRead = 100
 
-// comparison compares the offsets in kcoord with those at a running broker, to plan an import or an export.
+// comparison compares the offsets in kcoord with those at a running broker or in folders, to plan an import or an export.
 type comparison struct {
 	a       *cli.AdminFlags
 	api     cli.API
-	broker  *brokerClient
-	pending *pendingOffsets // nil in an export
+	broker  *brokerClient   // nil in an import from folders
+	pending *pendingOffsets // nil unless the import is from a broker
 
 	isExport, overwrite bool
 }
@@ -56,17 +56,23 @@ func (c comparison) compare(ctx context.Context, copies []*groupCopy) error {
 	if err != nil {
 		return err
 	}
+	return c.plan(ctx, copies, atBroker)
+}
+
+// plan reads the groups' offsets through kcoord, and compares them with the others, which are in the order of copies.
+func (c comparison) plan(ctx context.Context, copies []*groupCopy, others []groupOffsets) error {
 	var calls errgroup.Group
 	calls.SetLimit(groupsAtOnce)
 	for i, one := range copies {
 		calls.Go(func() error {
-			switch own, err := kcoordOffsets(ctx, c.api, groups[i]); {
+			id := one.plan.GetGroup()
+			switch own, err := kcoordOffsets(ctx, c.api, id); {
 			case err != nil:
 				one.err = c.a.ConvertError(err)
 			case c.isExport:
-				*one = planCopy(groups[i], one.state, own, atBroker[i], c.overwrite)
+				*one = planCopy(id, one.state, own, others[i], c.overwrite)
 			default:
-				*one = planCopy(groups[i], one.state, atBroker[i], own, c.overwrite)
+				*one = planCopy(id, one.state, others[i], own, c.overwrite)
 			}
 			return nil
 		})

@@ -41,8 +41,8 @@
 // lost its latest writes. A bypass stops all writes for the group, and each round checks it again. The round also records the
 // bypass in the note, so that even after a restore the operator decides whose offsets count.
 //
-// A group without a note may have been imported, unless it was new to the broker. Its offsets at the broker count as stale
-// copies, unless they are ahead of kcoord's. A similar rule covers late commits just after a take.
+// Stored data can have groups without a note, which an import of release 0.8.0 took from the broker. Their offsets at the broker
+// count as stale copies, unless they are ahead of kcoord's. A similar rule covers late commits just after a take.
 //
 // # A lost write
 //

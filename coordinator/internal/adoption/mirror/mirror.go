@@ -197,7 +197,7 @@ func (m *Mirror) Changed(group string, isUrgent bool) {
 // Await copies a group's offsets to the broker now, after an operator has changed them. It fails if the broker may still have
 // older offsets.
 //
-// If the mirror is off, Await copies nothing. If the group was imported into kcoord, Await still records which offsets the broker
+// If the mirror is off, Await copies nothing. If the group has no note, Await still records which offsets the broker
 // has. That keeps those offsets from coming back after the group is deleted.
 func (m *Mirror) Await(ctx context.Context, group string) error {
 	if !m.store.IsActive() {

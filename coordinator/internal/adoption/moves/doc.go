@@ -36,6 +36,9 @@
 // the broker is down. No response of the broker reaches a client once that phase is logged. So the log has all commits
 // that a client knows of, and the members cannot know a later generation than the one that was read.
 //
+// If kcoord cannot read that log, an operator can force the take of a group without members. The same phases then copy only its
+// offsets, with OffsetFetch (group_fetch.go). Its epochs begin again, as after its deletion.
+//
 // # Many groups
 //
 // Each group has its own move, and succeeds or fails alone. Concurrent moves share the syncs of the log, and their reads at the

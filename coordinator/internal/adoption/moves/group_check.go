@@ -10,6 +10,7 @@ import (
 
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/model/ownership"
@@ -21,9 +22,6 @@ import (
 type notYet struct{ error }
 
 var errNotAtBroker = errors.New("the broker does not have this group")
-
-// errNoOffsetsTopic occurs in a new cluster, and with the embedded broker of `kcoord dev`.
-var errNoOffsetsTopic = errors.New("the broker lists no topic __consumer_offsets, so kcoord cannot read any group from it")
 
 // check returns the reason why kcoord cannot take over a group, or nil. It runs before the takeover delays any client request. An
 // open transaction prevents the takeover only if it began before the given offset of __consumer_offsets. Newer transactions will
@@ -39,11 +37,11 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	if err != nil {
 		return rep, err
 	}
-	described, err := t.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers, WithRights: true})
+	described, err := t.describe(ctx, id, cluster.Query{Depth: cluster.ClassicMembers, WithRights: true})
 	if err != nil {
 		return rep, err
 	}
-	records, err := t.records(ctx, t.source, id, described)
+	records, err := t.records(ctx, id, described)
 	if err != nil {
 		return rep, err
 	}
@@ -62,15 +60,18 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	if err := cmp.Or(t.checkCured(id, seen), t.checkRight(ctx, id, described), t.checkTopicRights(ctx, id, topicsOf(records, taken)), t.checkProducers(ctx, t.source.producers(id))); err != nil {
 		return rep, err
 	}
-	for _, txn := range records.Transactions() {
-		if txn.First < older {
-			return rep, errPending(txn)
+	for _, open := range records.Transactions() {
+		if open.First < older {
+			return rep, errPending(open)
 		}
 	}
 	if err := t.checkComplete(ctx, records); err != nil {
 		return rep, err
 	}
 	rep.Detail, err = t.checkTxnCommits(id, taken, seen.TxnCommits)
+	if t.source.hidden != nil {
+		rep.Detail += "; without " + txn.OffsetsTopic + ", " + fetchRisks
+	}
 	if err = cmp.Or(obstacle, err); err == nil && t.DryRun {
 		rep.Detail += t.optionalRights(ctx, rep, described)
 	}
@@ -81,15 +82,23 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 //
 // A classic group has no records if it is new, or if it never had members and its offsets were deleted. Such a group
 // counts as empty, unless the broker serves offsets for it.
-func (m *Groups) records(ctx context.Context, s *source, id string, described cluster.Presence) (*state.Group, error) {
-	if logged := s.groups.Group(id); logged != nil {
+func (t *taking) records(ctx context.Context, id string, described cluster.Presence) (*state.Group, error) {
+	if t.source.hidden != nil {
+		return t.fetchRecords(ctx, id, described)
+	}
+	if logged := t.source.groups.Group(id); logged != nil {
 		return logged, nil
 	}
 	if described.Type != cluster.ClassicGroup {
 		return nil, errNotAtBroker
 	}
-	empty := state.NewGroups().Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}})
-	return empty, m.checkComplete(ctx, empty)
+	empty := emptyGroup(state.NewGroups(), id, described)
+	return empty, t.checkComplete(ctx, empty)
+}
+
+// emptyGroup adds a classic group without members to groups.
+func emptyGroup(groups *state.Groups, id string, described cluster.Presence) *state.Group {
+	return groups.Apply(0, &state.Record{Kind: state.KindGroup, Group: id, Classic: &state.Classic{ProtocolType: described.ProtocolType}})
 }
 
 // checkRecords returns the group as kcoord would store it, and an error if something prevents kcoord from storing it.

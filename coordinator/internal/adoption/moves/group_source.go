@@ -23,6 +23,9 @@ import (
 // Several goroutines may call catchUp and freeze, if each of them has its own group. No other method may run at the same
 // time as forget.
 type source struct {
+	// hidden says why kcoord cannot read the log, or is nil. If it is set, the source stays empty: see fetchRecords.
+	hidden error
+
 	begun atomic.Int64 // counts the reads of the log
 
 	reading   *semaphore.Weighted // a lock for the next four fields
@@ -51,6 +54,9 @@ func newSource(reader *topiclog.Reader, ids []string) *source {
 // catchUp applies the records that the broker has written before the call. Concurrent calls can share one read of the log, but
 // only a read that began after they were made.
 func (s *source) catchUp(ctx context.Context) error {
+	if s.hidden != nil {
+		return nil
+	}
 	earlier := s.begun.Load()
 	if err := s.reading.Acquire(ctx, 1); err != nil {
 		return err

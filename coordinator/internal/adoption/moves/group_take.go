@@ -52,7 +52,7 @@ const (
 // GroupCommand contains the options of a command that moves groups.
 type GroupCommand struct {
 	DryRun bool
-	Force  bool // accept the risks of checkTxnCommits
+	Force  bool // accept the risks of checkTxnCommits and fetchRecords
 
 	cause string // see ownership.Move.Cause
 }
@@ -65,15 +65,18 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 	r := &reporter{report: report}
 	defer r.close()
 	topic, topicErr := topiclog.Open(ctx, m.Owners.Cluster, txn.OffsetsTopic)
+	if topicErr == nil && topic.Partitions == 0 {
+		topicErr = errNoOffsetsTopic
+	}
 	byPartition, gate := map[int32][]string{}, newGate()
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		switch _, err := m.inspect(ctx, id); {
 		case err != nil:
 			r.refuse(Report{Name: id}, err)
+		case hidesLog(topicErr):
+			byPartition[0] = append(byPartition[0], id)
 		case topicErr != nil:
 			r.refuse(Report{Name: id}, topicErr)
-		case topic.Partitions == 0:
-			r.refuse(Report{Name: id}, errNoOffsetsTopic)
 		default:
 			p := entity.Partition(id, topic.Partitions)
 			byPartition[p] = append(byPartition[p], id)
@@ -81,6 +84,7 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 	}
 	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
 		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r, gate: gate}
+		t.source.hidden = topicErr
 		return t.run(ctx, byPartition[p])
 	})
 }
@@ -142,6 +146,9 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
 	}
 	err := t.source.catchUp(ctx)
+	if hidesLog(err) {
+		t.source.hidden, err = err, nil
+	}
 	if err == nil && !t.DryRun {
 		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
 	}
@@ -306,11 +313,11 @@ func (m *Groups) copy(ctx context.Context, id string, move ownership.Move) owner
 }
 
 func (t *taking) store(ctx context.Context, id string) error {
-	m, s := t.Groups, t.source
+	s := t.source
 	// The broker reports a classic group as Stable only once it has written the group's generation to __consumer_offsets. So ask
 	// for the state first, and read that log afterwards: the read then includes the generation.
 	began := time.Now()
-	described, err := m.lookUp(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
+	described, err := t.describe(ctx, id, cluster.Query{Depth: cluster.ClassicMembers})
 	if err != nil {
 		return err
 	}
@@ -322,7 +329,7 @@ func (t *taking) store(ctx context.Context, id string) error {
 		}
 		var pending error
 		err := s.freeze(ctx, func() error {
-			records, err := m.records(ctx, s, id, described)
+			records, err := t.records(ctx, id, described)
 			switch {
 			case err != nil:
 				return err

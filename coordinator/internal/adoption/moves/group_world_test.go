@@ -160,7 +160,7 @@ func (w *world) serveGroups(req kmsg.Request) kmsg.Response {
 	case *kmsg.OffsetFetchRequest:
 		resp := &kmsg.OffsetFetchResponse{Version: r.Version}
 		for _, g := range r.Groups {
-			resp.Groups = append(resp.Groups, *do[*kmsg.OffsetFetchResponseGroup](w.broker, group.Fetch{OffsetFetchRequestGroup: &g}))
+			resp.Groups = append(resp.Groups, *do[*kmsg.OffsetFetchResponseGroup](w.broker, group.Fetch{OffsetFetchRequestGroup: &g, RequireStable: r.RequireStable}))
 		}
 		return resp
 	case *kmsg.DescribeGroupsRequest:

@@ -21,12 +21,14 @@ import (
 	"github.com/kcoord/kcoord/internal/model/ownership"
 )
 
-// submitAtBroker does the work of submit for a plan whose field IsAtBroker is set. It returns false if the group turns out to
-// belong to kcoord.
+// submitAtBroker does the work of submit for a group of the broker. It returns false if the group turns out to belong to kcoord.
 func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroker bool, _ error) {
 	b := pl.Inspector.Brokers()
 	if b == nil || pl.Inspector.Node().HasGroup(s.Group) {
 		return false, nil
+	}
+	if !s.DespiteRefusals && pl.changesRefusedTopic(ctx, s.SetOffsets) {
+		return true, NeedsCure(s.Group)
 	}
 	var before ownership.Answer
 	if !s.DryRun {
@@ -54,6 +56,18 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	}
 	_ = inspect.SyncWatcher(ctx, pl.Inspector.Node(), s.Group, inspect.ListPatience) // wait until the history has the change, so that a crash cannot lose its author
 	return true, err
+}
+
+// changesRefusedTopic reports whether kcoord would refuse to forward these changes as a client's commit. That can happen if kcoord
+// checks the transactional commits of a group at the broker, and has refused one.
+func (pl *Planner) changesRefusedTopic(ctx context.Context, r group.SetOffsets) bool {
+	use := &ownership.OffsetUse{IsCommit: true}
+	for _, c := range r.Changes {
+		use.Topics = append(use.Topics, ownership.UsedTopic{Name: c.Topic})
+	}
+	use.Topics = slices.Compact(use.Topics)
+	q := ownership.Question{Name: entity.Name{Kind: entity.Group, ID: r.Group}, IsListed: true, Offsets: use}
+	return pl.Inspector.Node().Owners(ctx, []ownership.Question{q})[0].Refusal != 0
 }
 
 // claimForBroker returns the owner of a group. If the group was deleted, it first makes the broker the owner. A caller can

@@ -74,7 +74,7 @@ func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	defer cancel()
 	err := pl.verify(ctx, g.ID, planPatience)
 	if err == nil && n.Watcher().Status().Sampled != nil { // the watcher polls the broker, and polls miss the offsets of topics that ACLs hide from kcoord
-		err = inspect.CheckNoHiddenTopics(ctx, pl.Inspector.Brokers(), g.ID)
+		err = cluster.CheckNoHiddenTopics(ctx, pl.Inspector.Brokers(), g.ID)
 	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return status.Errorf(codes.FailedPrecondition,

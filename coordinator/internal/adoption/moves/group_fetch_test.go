@@ -1,0 +1,63 @@
+package moves_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/kcoord/kcoord/coordinator/group"
+	"github.com/kcoord/kcoord/internal/cluster/clustertest"
+)
+
+func TestTakeWithoutTheLog(t *testing.T) {
+	for name, hide := range map[string]func(*clustertest.Broker){
+		"not listed":   func(b *clustertest.Broker) { b.Topics["__consumer_offsets"] = clustertest.Topic{IsHidden: true} },
+		"not readable": func(b *clustertest.Broker) { b.Refusals[kmsg.Fetch] = kerr.TopicAuthorizationFailed.Code },
+	} {
+		inWorld(t, name+"/only offsets", func(w *world) {
+			w.must(outsider("g").commit(w.broker, 7))
+			w.changeBroker(hide)
+			w.expect(take, "--force accepts these risks")
+			w.expectOwner(w.broker, 7)
+			plan := forceTake
+			plan.DryRun = true
+			w.expect(plan, "kcoord would miss the offsets of topics that an ACL hides")
+			w.expect(forceTake, "moved")
+			w.expectOwner(w.kcoord, 7)
+		})
+		inWorld(t, name+"/the account sees only some topics", func(w *world) {
+			w.must(outsider("g").commit(w.broker, 7))
+			w.changeBroker(hide)
+			w.failWith(func(req kmsg.Request) error {
+				if fetch, is := req.(*kmsg.OffsetFetchRequest); is && len(fetch.Topics) == 1 && fetch.Topics[0].Topic != "t" {
+					return kerr.TopicAuthorizationFailed
+				}
+				return nil
+			})
+			w.expect(forceTake, "refused: the broker may hide some of its offsets")
+			w.expectOwner(w.broker, 7)
+		})
+		for _, isConsumer := range []bool{false, true} {
+			inWorld(t, name+"/members", func(w *world) {
+				m := w.runningAtBroker(isConsumer)
+				w.changeBroker(hide)
+				w.expect(forceTake, "takes only groups without members")
+				w.expectOwner(w.broker, 1)
+
+				do[any](w.broker, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})
+				w.expect(forceTake, "moved")
+				w.expectOwner(w.kcoord, 1)
+				w.must(join(w.kcoord, "g", isConsumer).commit(w.kcoord, 2))
+			})
+		}
+		inWorld(t, name+"/the partition's first offset is pending", func(w *world) {
+			commitInTxn(w.broker, "g", 7)
+			w.changeBroker(hide)
+			w.expect(forceTake, "has pending offsets")
+			endTxn(w.broker, true)
+			w.expect(forceTake, "moved")
+			w.expectOwner(w.kcoord, 7)
+		})
+	}
+}
