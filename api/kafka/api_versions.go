@@ -143,8 +143,6 @@ type announcement struct {
 	resp           kmsg.ApiVersionsResponse
 	brokerResponse *kmsg.ApiVersionsResponse // the response that resp is built from; nil: the broker has not answered
 	finalizedEpoch int64                     // epoch of the finalized version that resp is built from
-	brokerFeatures map[string]bool           // names of the features whose level the broker decides, and not kcoord
-	isEmbedded     bool
 }
 
 // announcement returns the ApiVersions response that the connections of the port share. It rebuilds that response if the broker's
@@ -163,7 +161,7 @@ func (c *conn) announcement() *announcement {
 	if c.srv.meansCluster() {
 		a.addClusterFeatures(c.srv.transactionVersion(finalized))
 	} else {
-		a.addFeatures(finalized, c.srv.announcedTransactionVersion(finalized, broker), c.srv.o.Embedded)
+		a.addOwnFeatures(finalized, c.srv.transactionVersion(finalized))
 	}
 	if c.srv.o.Embedded {
 		a.hideFromJava()

@@ -43,7 +43,7 @@ func TestAnnouncedVersions(t *testing.T) {
 			t.Errorf("v%d: the heartbeats of streams groups are announced as %v, and those of share groups as %v", v, m[88], m[76])
 		}
 		for _, f := range got.FinalizedFeatures {
-			if !isBrokerFeature(f.Name, false) && f.Name != "transaction.version" {
+			if f.Name != "transaction.version" {
 				t.Errorf("v%d: %s is finalized at the broker's level", v, f.Name)
 			}
 		}

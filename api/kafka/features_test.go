@@ -54,17 +54,6 @@ func levels(resp *kmsg.ApiVersionsResponse) map[string]int16 {
 	return m
 }
 
-func TestBrokerDecidesFeaturesOfItsGroups(t *testing.T) {
-	a := newAnnouncement(nil, &kmsg.ApiVersionsResponse{
-		SupportedFeatures: []kmsg.ApiVersionsResponseSupportedFeature{{Name: "share.version", MaxVersion: 1}},
-		FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "share.version", MinVersionLevel: 1, MaxVersionLevel: 1}},
-	})
-	a.addFeatures(&newFinalizer().now, 2, false)
-	if m := levels(&a.resp); m["share.version"] != 1 || m["streams.version"] != 0 || m["group.version"] != 1 {
-		t.Errorf("the levels are %v", m)
-	}
-}
-
 func TestFeaturesAreAnnounced(t *testing.T) {
 	v := newFinalizer()
 	s := newTestServer(t, replyOK, func(o *Options) { o.Versions, o.Embedded = v, true })
@@ -97,23 +86,9 @@ func TestFeaturesAreAnnounced(t *testing.T) {
 	}
 }
 
-func TestTransactionVersionSuitsTheBroker(t *testing.T) {
-	s := &Server{o: Options{TransactionVersion: 2}}
-	for _, c := range []struct{ produce, level, want int16 }{{13, 2, 2}, {13, 1, 2}, {13, 0, 1}, {11, 0, 1}} {
-		broker := &kmsg.ApiVersionsResponse{
-			ApiKeys:           []kmsg.ApiVersionsResponseApiKey{{MaxVersion: c.produce}},
-			FinalizedFeatures: []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: c.level}},
-		}
-		if got := s.announcedTransactionVersion(nil, broker); got != c.want {
-			t.Errorf("%+v: %d", c, got)
-		}
-	}
-}
-
-// clusterGuard means the cluster, and refuses everything.
+// clusterGuard refuses everything.
 type clusterGuard struct{}
 
-func (clusterGuard) MeansCluster() bool                                { return true }
 func (clusterGuard) Do(context.Context, features.Call) (string, error) { return "No.", nil }
 
 func TestClusterFeaturesAreAnnounced(t *testing.T) {
@@ -138,14 +113,14 @@ func TestClusterFeaturesAreAnnounced(t *testing.T) {
 	}
 }
 
-// A follower relays the request only if it does not mean the cluster. The leader cannot ask in the client's name.
+// A follower of release 0.8.0 may relay the request. The leader cannot ask in the client's name.
 func TestRelayedUpdateDoesNotPassForTheCluster(t *testing.T) {
 	v := newFinalizer()
 	s := newTestServer(t, replyOK, func(o *Options) { o.Versions, o.Features = v, clusterGuard{} })
 	req := updateOf(featureupdate.SafeDowngrade, "transaction.version", 1)
 	req.Version = 2
 	answer, err := s.srv.Answer(t.Context(), s.srv.latestRole(), "127.0.0.1:1", "", kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
-	if err != nil || !strings.Contains(string(answer), "the same features.scope") || v.Finalized().Epoch != 7 {
+	if err != nil || !strings.Contains(string(answer), "the same release") || v.Finalized().Epoch != 7 {
 		t.Errorf("%q, %v, %+v", answer, err, v.Finalized())
 	}
 }

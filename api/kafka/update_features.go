@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -50,7 +49,7 @@ func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	if c.isRelayed { // the leader cannot forward the request: the follower has the client's connection to a broker
 		return featureupdate.Refuse(req, kerr.InvalidRequest, "Nothing was changed, because this node of kcoord does not pass the request to the cluster. "+
-			"Run the same release with the same features.scope on all nodes."), nil
+			"Run the same release on all nodes."), nil
 	}
 	_, last, err := c.BrokerVersions(kmsg.UpdateFeatures)
 	switch {
@@ -99,15 +98,8 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 // all updates are made or none. A safe downgrade is backward compatible and loses no stored data. An unsafe downgrade is forced.
 // The client gets the response once the finalized version has changed. kcoord rewrites the records later.
 //
-// A request that names only share.version and streams.version is forwarded to the broker.
+// Only kcoord dev does this, because its embedded broker has no features.
 func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
-	if !c.srv.o.Embedded && updatesOnlyBrokerGroups(req) {
-		resp, err := k.ForwardAsIs(req)
-		if err == nil {
-			k.CompleteWith(resp)
-		}
-		return err
-	}
 	if !k.Authorize(access.ClusterAlter, access.Cluster, updateFeaturesResponse) {
 		return nil
 	}
@@ -130,7 +122,7 @@ func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) 
 	}
 	k.Respond = updateFeaturesResponse
 	u := featureUpdate{req: req, reasons: map[string]string{}, code: kerr.InvalidUpdateVersion.Code}
-	change, refused := u.plan(v.Finalized(), c.announcement())
+	change, refused := u.plan(v.Finalized())
 	if refused {
 		k.Complete(u, nil)
 		return nil
@@ -144,11 +136,6 @@ func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) 
 		k.Complete(u.withResult(err), nil)
 	})
 	return nil
-}
-
-func updatesOnlyBrokerGroups(req *kmsg.UpdateFeaturesRequest) bool {
-	isOther := func(f kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return !isOfBrokerGroups(f.Feature) }
-	return len(req.FeatureUpdates) > 0 && !slices.ContainsFunc(req.FeatureUpdates, isOther)
 }
 
 // featureUpdate collects the result of a request.
@@ -167,7 +154,7 @@ func (u *featureUpdate) refuse(feature, format string, args ...any) {
 
 // plan turns the request into a change of the finalized version. Its second result is true if one of the requested updates is
 // invalid.
-func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.Change, refused bool) {
+func (u *featureUpdate) plan(now upgrade.Finalized) (c upgrade.Change, refused bool) {
 	to := now
 	named := map[string]bool{}
 	c.DryRun, c.Force = u.req.ValidateOnly, featureupdate.IsForced(u.req)
@@ -182,13 +169,12 @@ func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.
 		case f.MaxVersionLevel < 0:
 			u.refuse(f.Feature, "A feature version cannot be less than 0.")
 		default:
-			u.planFeature(f, kind, a, now, &to)
+			u.planFeature(f, kind, now, &to)
 		}
 		named[f.Feature] = true
 	}
 	for f, level := range to.Levels.Lowered(to.Version) { // a downgrade also lowers the features that the new version does not support
-		feature := metadataversion.Feature(f)
-		if to.Version < now.Version && !named[feature.String()] || !a.isOwnFeature(feature) {
+		if to.Version < now.Version && !named[metadataversion.Feature(f).String()] {
 			to.Levels[f] = level
 		}
 	}
@@ -200,7 +186,7 @@ func (u *featureUpdate) plan(now upgrade.Finalized, a *announcement) (c upgrade.
 }
 
 // planFeature adds the update of one feature to a planned version.
-func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8, a *announcement, now upgrade.Finalized, to *upgrade.Finalized) {
+func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8, now upgrade.Finalized, to *upgrade.Finalized) {
 	feature, known := metadataversion.FeatureByName(f.Feature)
 	var current int16
 	switch {
@@ -211,22 +197,12 @@ func (u *featureUpdate) planFeature(f *kmsg.UpdateFeaturesRequestFeatureUpdate, 
 			return
 		}
 		current, to.Version = now.Version.Level(), v
-	case known && a.isOwnFeature(feature):
+	case known:
 		if f.MaxVersionLevel > feature.Highest() {
 			u.refuse(f.Feature, "The level does not exist: valid levels are from 0 to %d.", feature.Highest())
 			return
 		}
 		current, to.Levels[feature] = now.Levels[feature], f.MaxVersionLevel
-	case isOfBrokerGroups(f.Feature):
-		if features.Level(&a.resp, f.Feature) != f.MaxVersionLevel {
-			u.refuse(f.Feature, "The broker manages this feature: change it without other features.")
-		}
-		return
-	case a.brokerFeatures[f.Feature]:
-		if features.Level(&a.resp, f.Feature) != f.MaxVersionLevel {
-			u.refuse(f.Feature, "KRaft manages this feature: change it with --bootstrap-controller.")
-		}
-		return
 	default:
 		u.refuse(f.Feature, "There is no such feature.")
 		return

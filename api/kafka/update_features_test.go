@@ -51,8 +51,6 @@ func TestUpdateFeatures(t *testing.T) {
 		{"no such feature", updateOf(featureupdate.Upgrade, "left.version", 1), false, 95, "no such feature", 0, 2},
 		{"twice", updateOf(featureupdate.SafeDowngrade, tv, 1, tv, 0), false, 95, "twice", 0, 2},
 		{"all or none", updateOf(featureupdate.SafeDowngrade, tv, 1, "left.version", 0), false, 95, "no such feature", 0, 2},
-		{"mixed owners", updateOf(featureupdate.SafeDowngrade, tv, 1, "streams.version", 7), false, 95, "without other features", 0, 2},
-		{"the broker's", updateOf(featureupdate.SafeDowngrade, "kraft.version", 0), false, 95, "KRaft manages this feature", 0, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			for version := int16(0); version <= 2; version++ {

@@ -73,7 +73,7 @@ func undoFeatures(from, to Finalized) string {
 	for _, f := range ownFeatures {
 		verb := "upgrade"
 		if from.Levels[f] < to.Levels[f] {
-			verb, warning = "downgrade", " # with features.scope=cluster, this also changes the cluster"
+			verb, warning = "downgrade", " # this also changes the cluster"
 		}
 		if from.Levels[f] != to.Levels[f] {
 			commands = append(commands, shell.Command("kafka-features --bootstrap-server KCOORD %s --feature %s=%s", verb, f, from.Levels[f]))

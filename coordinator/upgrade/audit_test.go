@@ -51,7 +51,7 @@ func TestChangesAreLogged(t *testing.T) {
 		{olderFeature, latest, nil, "kcoord downgrade --to 4.3-IV0 --yes # transaction.version is then 2 instead of 1"},
 		{feature, olderFeature, &Rewrite{}, "kcoord upgrade --to 4.4-IV2 --yes # transaction.version is then 2 instead of 1"},
 		{brokerFeature, latest, nil, "kafka-features --bootstrap-server KCOORD downgrade --feature transaction.version=1" +
-			" # with features.scope=cluster, this also changes the cluster"},
+			" # this also changes the cluster"},
 	} {
 		var out bytes.Buffer
 		v := &Versions{o: Options{Log: zerolog.New(&out)}}

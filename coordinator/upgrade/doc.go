@@ -38,7 +38,6 @@
 //
 //   - If Kafka 3 refuses one of several features, none changes, as in Kafka 4.
 //   - The epoch of the features is the sum of the controller's and kcoord's, so that clients notice a change of either.
-//   - With features.scope=kcoord, only a request that names nothing but share.version or streams.version reaches the cluster.
 //   - Below 4.0-IV2, a producer is fenced if its transaction times out or if it aborts with InitProducerId, as in Kafka at
 //     that version. DescribeTransactions shows the next epoch as soon as an abort has ended one.
 //   - Below 2.3-IV0, static members are dynamic ones after a crash. Below 2.1-IV1, OffsetFetch returns no leader epoch.

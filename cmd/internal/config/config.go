@@ -57,8 +57,6 @@ type Config struct {
 	HasLagSeconds bool
 	LagRules      lag.Rules
 
-	FeaturesScope FeaturesScope
-
 	ShutdownTimeout time.Duration // how long kcoord waits for requests in flight when it shuts down
 	TopicsRefresh   time.Duration // interval for reading the broker's topics
 	TopicsMaxAge    time.Duration // how long the known topics are used while the broker does not respond

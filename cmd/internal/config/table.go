@@ -168,10 +168,6 @@ func ownKeys() []Key {
 			"Keeps a delayed request from ending the wrong transaction. kcoord refuses EndTxn, AddPartitionsToTxn, AddOffsetsToTxn and TxnOffsetCommit (up to version 4) "+
 				"if the producer has a newer connection. The older connection is closed. This applies only to Java, librdkafka, franz-go, sarama and aiokafka if they report their default names. Set it to false if a proxy between clients and kcoord reorders connections. Applications in which one "+
 				"producer ends the transaction of another, such as Flink, may have to reconnect once; false avoids this."),
-		choice("features.scope", func(c *Config) *FeaturesScope { return &c.FeaturesScope },
-			"What `kafka-features` shows and changes through kcoord. With `cluster`, the tool works on the Kafka cluster, and kcoord guards downgrades. "+
-				"With `kcoord`, it works only on kcoord's own records. The value `auto` means `cluster`, unless the data comes from an older release of kcoord that lacked this setting. `kcoord dev` ignores it.",
-			scopeAuto, scopeCluster, scopeKcoord),
 		integer("transaction.version", 2, 1, 2, func(c *Config) *int16 { return &c.Txn.TransactionVersion },
 			"The highest `transaction.version` that kcoord uses. With 2, the producer epoch grows with each transaction, and Produce adds partitions "+
 				"to the transaction (KIP-890). With 1, new producers use version 1, and running franz-go producers keep version 2 until they restart."),

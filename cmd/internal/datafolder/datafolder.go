@@ -28,9 +28,6 @@ const (
 	EmbeddedFolder = "dataplane"
 	// epochFile contains the latest coordinator epoch.
 	epochFile = "coordinator.epoch"
-	// prefersClusterFile exists if requests from kafka-features apply to the whole cluster by default. It mirrors
-	// upgrade.Finalized.PrefersCluster, which is stored in the log.
-	prefersClusterFile = "features.prefer.cluster"
 )
 
 // ClaimShards creates the file with the number of shards in a new data folder. In an existing data folder, it checks
@@ -66,26 +63,6 @@ func ClaimShards(folder, name string, shards int) error {
 		return usererror.Errorf("the data folder %s is not new, but its subfolder %q is missing: %s", folder, LogFolder, advice)
 	}
 	return nil
-}
-
-// PrefersCluster reports whether requests from kafka-features apply to the whole cluster by default. The log stores this fact as
-// upgrade.Finalized.PrefersCluster, but this function checks prefersClusterFile, so it does not need to open the log. It returns
-// true for a new folder.
-func PrefersCluster(folder string) bool {
-	_, err := os.Stat(filepath.Join(folder, prefersClusterFile))
-	return err == nil || !IsUsed(folder)
-}
-
-// RememberPrefersCluster stores the result of PrefersCluster.
-func RememberPrefersCluster(folder string, prefers bool) error {
-	file := filepath.Join(folder, prefersClusterFile)
-	switch _, err := os.Stat(file); {
-	case prefers == (err == nil):
-		return nil
-	case prefers:
-		return writeDurably(file, "")
-	}
-	return os.Remove(file)
 }
 
 // firstEpoch is the base for the coordinator epochs of a new folder: they begin just above it. It has nine digits, so that

@@ -122,9 +122,6 @@ func (s *Staged) Commit() (*Membership, error) {
 	if err := keepEpoch(s.folder, s.epoch); err != nil {
 		return nil, err
 	}
-	if err := RememberPrefersCluster(s.folder, s.Contents.PrefersCluster); err != nil {
-		return nil, err
-	}
 	if err := remember(s.folder, untilKey, strconv.FormatInt(s.Contents.LatestRecord, 10)); err != nil {
 		return nil, err
 	}

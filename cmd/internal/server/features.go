@@ -5,10 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 	"github.com/kcoord/kcoord/cmd/internal/downgrades/featureguard"
 	"github.com/kcoord/kcoord/coordinator"
-	"github.com/kcoord/kcoord/coordinator/upgrade"
 	"github.com/kcoord/kcoord/internal/model/features"
 	"github.com/kcoord/kcoord/metadataversion"
 )
@@ -34,28 +32,6 @@ func (s *server) clusterFeatures() *kmsg.ApiVersionsResponse {
 		return nil
 	}
 	return s.upstream.Versions()
-}
-
-// finalized returns the finalized metadata.version. A new node of a quorum returns epoch 0 until it has received that version.
-func (s *server) finalized() upgrade.Finalized {
-	if s.quorum != nil {
-		return s.quorum.Finalized()
-	}
-	return s.nodes.Finalized()
-}
-
-// noteFeaturesScope warns if kafka-features changes only kcoord's features, and not the cluster's. It also copies the default of
-// features.scope from the log to a file, because kcoord check cannot open the log of a running kcoord.
-func (s *server) noteFeaturesScope(f upgrade.Finalized) {
-	if s.isEmbedded || f.Epoch == 0 || s.isScopeNoted.Swap(true) {
-		return
-	}
-	if err := datafolder.RememberPrefersCluster(s.config.Data, f.PrefersCluster); err != nil {
-		s.log.Warn().Err(err).Msg("kcoord check may report a wrong features.scope")
-	}
-	if warning := s.config.FeaturesScope.Warning(f.PrefersCluster); warning != "" {
-		s.log.Warn().Msg(warning)
-	}
 }
 
 // clusterVersion returns the cluster's metadata.version, or "" if it is not known.

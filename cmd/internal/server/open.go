@@ -170,7 +170,7 @@ func (s *server) openBackend() error {
 
 // coordinateAlone opens the coordinator of a kcoord without a quorum. The coordinator stays open until the process ends.
 func (s *server) coordinateAlone() error {
-	node, closeNode, err := s.openNode(coordinator.Options{
+	_, closeNode, err := s.openNode(coordinator.Options{
 		Backend: s.backend, Checkpoint: s.backend.Checkpoint, PreviousEpoch: datafolder.StoredEpoch(s.config.Data),
 		RaiseEpochAbove: func(seen int32) (int32, error) { return datafolder.NextEpoch(s.config.Data, seen) },
 	})
@@ -181,7 +181,6 @@ func (s *server) coordinateAlone() error {
 		return err
 	}
 	s.onClose(func(context.Context) error { closeNode(); return nil })
-	s.noteFeaturesScope(node.Versions.Finalized())
 	return datafolder.RememberWatchOnly(s.config.Data, s.config.WatchesOnly)
 }
 
@@ -237,7 +236,7 @@ func (s *server) newKafka() *kafka.Server {
 		o.Node, o.Versions = node, node.Versions
 	}
 	if !s.isEmbedded {
-		o.Features = featureguard.Router{Local: &s.features, Quorum: o.Quorum, Scope: s.config.FeaturesScope, Finalized: s.finalized}
+		o.Features = featureguard.Router{Local: &s.features, Quorum: o.Quorum}
 	}
 	return kafka.New(o)
 }

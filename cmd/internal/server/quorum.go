@@ -190,7 +190,6 @@ func (q *quorumNode) readFinalized() error {
 		f = upgrade.Finalized{Version: metadataversion.Latest, Levels: metadataversion.Defaults(metadataversion.Latest)}
 	}
 	q.finalized.Store(&f)
-	q.s.noteFeaturesScope(f)
 	return nil
 }
 

@@ -77,7 +77,6 @@ type server struct {
 	closers       []func(context.Context) error
 	coreClosers   int // closers[:coreClosers] close storage, the broker and the coordinator
 
-	isScopeNoted atomic.Bool               // see noteFeaturesScope
 	problemSince atomic.Pointer[time.Time] // nil: the readiness check has no problem
 	fileProblems atomic.Pointer[[]string]  // the latest result of reloadFiles
 	hasTxnIDs    atomic.Bool               // see ownsTxnIDs

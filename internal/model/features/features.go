@@ -88,8 +88,6 @@ type Call struct {
 
 // Guard keeps the version of kcoord's records consistent with the cluster's feature levels.
 type Guard interface {
-	// MeansCluster reports whether ApiVersions and UpdateFeatures concern the cluster, and not only kcoord's records.
-	MeansCluster() bool
 	// Do takes one step. If the step is refused, Do returns the reason in whole sentences. It fails if the leader cannot be
 	// asked.
 	Do(ctx context.Context, c Call) (refusal string, err error)

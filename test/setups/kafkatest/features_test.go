@@ -13,25 +13,18 @@ import (
 
 const featureTool = "org.apache.kafka.tools.FeatureCommand"
 
-// TestKafkaFeatures runs Kafka's command line tool kafka-features against a sidecar that answers for itself alone.
+// TestKafkaFeatures runs Kafka's command line tool kafka-features against `kcoord dev`, which answers for its own records.
 func TestKafkaFeatures(t *testing.T) {
-	s := startSidecar(t)
-	s.Settings["features.scope"] = "kcoord"
-	s.CrashAndRestart()
-	rig.Expect(t, s.Log(), "and not the cluster, because features.scope is kcoord")
-	report, _ := rig.Run(t, "downgrade", "--to", "4.3", "--source", string(s.Address))
-	rig.Expect(t, report, "does not reach the cluster")
-	f := features{t, s.Address}
-	f.downgradeAndUpgrade(s.broker.NewTopic())
-	// KRaft's features are shown with the broker's levels, and cannot be changed through kcoord. The broker has a
-	// metadata.version of its own.
-	f.succeeds("describe", `kraft.version .*FinalizedVersionLevel: 1 `)
-	f.fails("downgrade --feature eligible.leader.replicas.version=0", `KRaft manages this feature`)
-	f.fails("downgrade --feature group.version=0 --feature streams.version=0", `The broker manages this feature`)
-	f.succeeds("downgrade --unsafe --feature metadata.version=25", `metadata.version was downgraded to 25`)
-	controller := s.broker.Settings["controller.quorum.bootstrap.servers"]
-	rig.Expect(t, outputOf(t)(rig.Tool(t, featureTool, "--bootstrap-controller", controller, "describe")),
-		`metadata.version .*FinalizedVersionLevel: 4.4-IV2`)
+	dev := rig.NewDev(t, nil)
+	dev.Start()
+	rig.Check(t, dev.CreateTopic("records"))
+	f := features{t, dev.Address}
+	f.downgradeAndUpgrade("records")
+	// Change all features to those of a release, and back.
+	f.succeeds("upgrade --release-version 4.4-IV2", `eligible.leader.replicas.version was upgraded to 1`)
+	f.succeeds("downgrade --release-version 4.3-IV0", `metadata.version was downgraded to 30`)
+	f.succeeds("upgrade --release-version 4.4-IV2", `metadata.version was upgraded to 33`)
+	dev.Stop()
 }
 
 // features runs kafka-features against one kcoord.

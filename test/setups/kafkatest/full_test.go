@@ -28,17 +28,3 @@ func olderClient(t *testing.T, version string) (classPath string) {
 	rig.Check(t, err)
 	return classPath
 }
-
-// TestKafkaFeaturesOfDev runs Kafka's command line tool kafka-features against `kcoord dev`.
-func TestKafkaFeaturesOfDev(t *testing.T) {
-	dev := rig.NewDev(t, nil)
-	dev.Start()
-	rig.Check(t, dev.CreateTopic("records"))
-	f := features{t, dev.Address}
-	f.downgradeAndUpgrade("records")
-	// Change all features to those of a release, and back.
-	f.succeeds("upgrade --release-version 4.4-IV2", `eligible.leader.replicas.version was upgraded to 1`)
-	f.succeeds("downgrade --release-version 4.3-IV0", `metadata.version was downgraded to 30`)
-	f.succeeds("upgrade --release-version 4.4-IV2", `metadata.version was upgraded to 33`)
-	dev.Stop()
-}

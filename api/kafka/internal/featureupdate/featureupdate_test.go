@@ -20,8 +20,6 @@ type script struct {
 	calls              []string
 }
 
-func (*script) MeansCluster() bool { return true }
-
 func (s *script) Do(_ context.Context, c features.Call) (string, error) {
 	call := [...]string{features.Check: "check", features.Begin: "begin", features.Follow: "follow", features.Cancel: "cancel"}[c.Step]
 	if c.Request.IsUnsafe {

@@ -22,7 +22,6 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/cmd/internal/config"
-	"github.com/kcoord/kcoord/cmd/internal/datafolder"
 )
 
 // Level is the severity of a finding.
@@ -128,9 +127,6 @@ func All(ctx context.Context, planned config.Config, cluster string, status *adm
 	}
 	c.adminAPI()
 	c.folder()
-	if warning := planned.FeaturesScope.Warning(planned.Data == "" || datafolder.PrefersCluster(planned.Data)); warning != "" {
-		c.add(Warn, "%s.", warning)
-	}
 	c.run(ctx, c.keystores)
 	isConnected := c.connect(ctx)
 	if isConnected && planned.TakesPort {

@@ -19,7 +19,6 @@ type Contents struct {
 	Offsets          int64  `yaml:"offsets"`
 	TransactionalIDs int64  `yaml:"transactional_ids"`
 	LatestRecord     int64  `yaml:"latest_record"` // in milliseconds since 1970
-	PrefersCluster   bool   `yaml:"-"`             // see upgrade.Finalized
 
 	lineage lineage
 }
@@ -55,7 +54,7 @@ func (c *Contents) addLedger(r storage.Record) error {
 		return usererror.Mark(err)
 	}
 	if found {
-		c.MetadataVersion, c.PrefersCluster = f.Version.String(), f.PrefersCluster
+		c.MetadataVersion = f.Version.String()
 	}
 	return nil
 }

@@ -29,8 +29,7 @@ type Service struct {
 	monitor atomic.Pointer[Monitor]
 }
 
-// Start runs the Service for a coordinator until stop is called. Call it whatever the setting features.scope says, because other
-// nodes may have another value, and a request may be pending from before a restart.
+// Start runs the Service for a coordinator until stop is called.
 func (s *Service) Start(o Options) (stop func()) {
 	own := ownNode{o.Node.Versions, o.Node}
 	guard := New(own, clusterBrokers{cluster.New(o.Brokers)}, o.Log)
