@@ -30,7 +30,7 @@ const maxBrokerWait = time.Second
 //
 // Until the broker has answered once, kcoord announces all APIs that it can forward, because clients would give up if the
 // response did not contain Metadata. If kcoord cannot forward a later request, it closes the connection, and clients try again.
-func (c *conn) apiVersions(k *call.Call, body []byte) error {
+func (c *directConn) apiVersions(k *call.Call, body []byte) error {
 	a := k.API
 	if k.Version > a.Max || k.Version < a.Min {
 		k.Version = 0
@@ -75,7 +75,7 @@ func (c *conn) apiVersions(k *call.Call, body []byte) error {
 }
 
 // awaitBroker waits briefly for the broker's first response after kcoord has started.
-func (c *conn) awaitBroker() {
+func (c *directConn) awaitBroker() {
 	up := c.srv.o.Upstream
 	if _, known := up.Cluster(); known {
 		return
@@ -92,7 +92,7 @@ func (c *conn) awaitBroker() {
 // checkClient returns the error code for an ApiVersions request, or 0. It refuses invalid software names (from version 3), and
 // clients that expect another broker (from version 5, KIP-1242). If the client expects a certain broker and kcoord does not know
 // its cluster yet, checkClient resets the connection and returns an error.
-func (c *conn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int16, err error) {
+func (c *directConn) checkClient(k *call.Call, req *kmsg.ApiVersionsRequest) (code int16, err error) {
 	if k.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
 		return kerr.InvalidRequest.Code, nil
 	}
@@ -116,7 +116,7 @@ var errClusterUnknown = fmt.Errorf("%w: the client expects a certain cluster, an
 
 // isBroker reports whether the client's port stands for the broker with this id. It also returns true if the port's broker is
 // unknown. The argument sidecarNode is the id of the sidecar's broker. A gateway ignores it.
-func (c *conn) isBroker(id, sidecarNode int32) bool {
+func (c *directConn) isBroker(id, sidecarNode int32) bool {
 	node := sidecarNode
 	if c.port.listener.Gateway != nil {
 		node = c.port.node
@@ -126,10 +126,7 @@ func (c *conn) isBroker(id, sidecarNode int32) bool {
 
 // ReachesBroker implements call.Broker. It reports whether the connection is known to reach the broker with this id. A gateway's
 // own port may forward to any live broker. So at that port, the result is true only if this broker is the only live one.
-func (c *conn) ReachesBroker(id int32) bool {
-	if c.origin != nil {
-		return c.isBroker(id, c.origin.latest.Load().Broker)
-	}
+func (c *directConn) ReachesBroker(id int32) bool {
 	up := c.srv.o.Upstream
 	if c.isAtOwnPort() {
 		return slices.Equal(up.Live(), []int32{id})
@@ -147,7 +144,7 @@ type announcement struct {
 
 // announcement returns the ApiVersions response that the connections of the port share. It rebuilds that response if the broker's
 // ApiVersions response or kcoord's finalized version has changed.
-func (c *conn) announcement() *announcement {
+func (c *directConn) announcement() *announcement {
 	broker, finalized := c.brokerVersions(), c.srv.finalized()
 	epoch := int64(0)
 	if finalized != nil {
@@ -172,7 +169,7 @@ func (c *conn) announcement() *announcement {
 }
 
 // announcedAPIs returns the entries of the dispatch table that the client's port serves. The argument broker may be nil.
-func (c *conn) announcedAPIs(broker *kmsg.ApiVersionsResponse) []call.API {
+func (c *directConn) announcedAPIs(broker *kmsg.ApiVersionsResponse) []call.API {
 	apis := slices.Clone(c.srv.apis)
 	if !c.forwardsOpaque() {
 		return slices.DeleteFunc(apis, func(a call.API) bool { return a.IsOpaque })
@@ -208,7 +205,7 @@ func apiVersionsResponse(k *call.Call, resp group.Response, _ error) kmsg.Respon
 
 // apiVersionsWithInstance builds the ApiVersions response for a client that is another kcoord process. Unlike the response for
 // ordinary clients, it contains the id of this process and a separate copy of the broker's features.
-func (c *conn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
+func (c *directConn) apiVersionsWithInstance(k *call.Call, resp group.Response, err error) kmsg.Response {
 	out := apiVersionsResponse(k, resp, err).(*kmsg.ApiVersionsResponse)
 	upstream.SetInstance(out, c.srv.o.Instance)
 	if q := c.srv.o.Quorum; q != nil {

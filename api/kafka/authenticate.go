@@ -30,7 +30,7 @@ var (
 )
 
 // secure runs before the first request. It completes the TLS handshake, and starts the SASL session.
-func (c *conn) secure() error {
+func (c *directConn) secure() error {
 	l, timeout := c.port.listener, c.srv.limits.Load().AuthenticationTimeout
 	if l.TLS != nil {
 		if err := c.acceptTLS(timeout); err != nil {
@@ -44,7 +44,7 @@ func (c *conn) secure() error {
 }
 
 // loginRequests is the access.Broker through which a SASL session sends its requests.
-type loginRequests struct{ c *conn }
+type loginRequests struct{ c *directConn }
 
 // Ask implements access.Broker for the SASL session. The session sends a Metadata request to confirm a login. Ask keeps the
 // cluster id from that response, so that checkBrokerAfterLogin need not send Metadata again. checkBrokerAfterLogin still needs a
@@ -57,7 +57,7 @@ func (l loginRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
-func (c *conn) acceptTLS(timeout time.Duration) error {
+func (c *directConn) acceptTLS(timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	nc, err := c.port.listener.TLS.Accept(ctx, c.nc)
@@ -77,7 +77,7 @@ func (c *conn) acceptTLS(timeout time.Duration) error {
 func (c *conn) isStranger() bool { return c.session != nil && !c.session.IsAuthenticated() }
 
 // readRawTokens handles the tokens that follow SaslHandshake 0. It returns when a request arrives.
-func (c *conn) readRawTokens() error {
+func (c *directConn) readRawTokens() error {
 	for c.session != nil && c.session.AcceptsTokens() {
 		b, err := c.in.Peek(4)
 		if err != nil {
@@ -99,7 +99,7 @@ func (c *conn) readRawTokens() error {
 }
 
 // rawToken answers a token of n bytes.
-func (c *conn) rawToken(n int) error {
+func (c *directConn) rawToken(n int) error {
 	if err := c.admitLogin(n); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (c *conn) rawToken(n int) error {
 }
 
 // admitSize refuses an oversized request from an unauthenticated client, without reading it.
-func (c *conn) admitSize(n int) error {
+func (c *directConn) admitSize(n int) error {
 	if !c.isStranger() || n <= c.srv.limits.Load().MaxSASLBytes {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (c *conn) admitSize(n int) error {
 }
 
 // admit returns an error if the SASL session does not allow a request of n bytes. The caller has read only the request's header.
-func (c *conn) admit(key int16, n int) error {
+func (c *directConn) admit(key int16, n int) error {
 	if c.session == nil {
 		return nil
 	}
@@ -147,11 +147,11 @@ func (c *conn) admit(key int16, n int) error {
 }
 
 // admitLogin returns an error if an unauthenticated client's frame of n bytes exceeds a memory limit.
-func (c *conn) admitLogin(n int) error {
+func (c *directConn) admitLogin(n int) error {
 	switch {
 	case n > c.srv.limits.Load().MaxSASLBytes:
 		return errLoginTooLarge
-	case n > smallLoginBytes && !c.srv.memory.logins.add(c, n):
+	case n > smallLoginBytes && !c.srv.memory.logins.add(&c.conn, n):
 		return errLargeLogins
 	}
 	return nil
@@ -159,12 +159,12 @@ func (c *conn) admitLogin(n int) error {
 
 // saslAPIs override their entries in the dispatch table on a listener with SASL.
 var saslAPIs = map[kmsg.Key]*call.API{
-	kmsg.SASLHandshake:    {Key: kmsg.SASLHandshake, Max: 1, Flexible: 2, Handle: onConn((*conn).sasl)},
-	kmsg.SASLAuthenticate: {Key: kmsg.SASLAuthenticate, Max: 2, Flexible: 2, Handle: onConn((*conn).sasl)},
+	kmsg.SASLHandshake:    {Key: kmsg.SASLHandshake, Max: 1, Flexible: 2, Handle: onDirect((*directConn).sasl)},
+	kmsg.SASLAuthenticate: {Key: kmsg.SASLAuthenticate, Max: 2, Flexible: 2, Handle: onDirect((*directConn).sasl)},
 }
 
 // sasl handles SaslHandshake and SaslAuthenticate requests.
-func (c *conn) sasl(k *call.Call, body []byte) error {
+func (c *directConn) sasl(k *call.Call, body []byte) error {
 	req := k.API.Key.Request()
 	req.SetVersion(k.Version)
 	if err := wire.DecodeRequest(req, body); err != nil {

@@ -91,7 +91,7 @@ func runWithSASL(t *testing.T, lifetime time.Duration, test func(*testing.T, sas
 
 func (s saslServer) connect() *client {
 	near, far := net.Pipe()
-	s.srv.start(newConn(s.srv, far, s.port))
+	s.srv.start(newDirectConn(s.srv, far, s.port))
 	return &client{t: s.t, nc: near}
 }
 

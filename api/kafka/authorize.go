@@ -12,30 +12,22 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/model/history"
-	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // The functions in this file that may ask the broker require conn.reading, which the connection's reader holds.
 
 // Authorizes reports whether kcoord checks this client's rights.
-func (c *conn) Authorizes() bool {
-	if c.origin != nil {
-		return c.origin.latest.Load().Authorizes
-	}
+func (c *directConn) Authorizes() bool {
 	l := c.port.listener
 	return l.Authorize || l.AuthorizeIfNeeded && c.srv.o.Upstream.MayHaveAuthorizer()
 }
 
-// ignoresACLs reports whether the operator has turned authorization off, even if the brokers have an authorizer.
-func (c *conn) ignoresACLs() bool {
-	if c.origin != nil {
-		return !c.Authorizes()
-	}
+func (c *directConn) ignoresACLs() bool {
 	return !c.port.listener.Authorize && !c.port.listener.AuthorizeIfNeeded
 }
 
 // forgetRights empties the connection's cache of rights. If the connection is relayed, the quorum's leader empties its cache too.
-func (c *conn) forgetRights() {
+func (c *directConn) forgetRights() {
 	c.rights = access.Cache{}
 	c.relaying.logins++
 }
@@ -47,11 +39,11 @@ func (c *conn) freshness(now time.Time) access.Freshness {
 
 // Denied implements access.Authorizer.
 func (c *conn) Denied(r access.Right, names []string) (map[string]bool, error) {
-	return c.rights.Denied(c.AskBroker(), c.freshness(time.Now()), r, names)
+	return c.rights.Denied(c.kind.AskBroker(), c.freshness(time.Now()), r, names)
 }
 
 // authorizer returns nil if authorization is off.
-func (c *conn) authorizer() access.Authorizer {
+func (c *directConn) authorizer() access.Authorizer {
 	if !c.Authorizes() {
 		return nil
 	}
@@ -60,8 +52,8 @@ func (c *conn) authorizer() access.Authorizer {
 
 // Caller returns the client, as audit lines show it.
 func (c *conn) Caller() (_ audit.Caller, err error) {
-	if (c.Authorizes() || c.session != nil) && c.principal == "" && c.brokerServes(kmsg.CreateDelegationToken) {
-		c.principal, err = access.Principal(c.AskBroker())
+	if (c.kind.Authorizes() || c.session != nil) && c.principal == "" && c.brokerServes(kmsg.CreateDelegationToken) {
+		c.principal, err = access.Principal(c.kind.AskBroker())
 	}
 	return audit.Caller{Address: c.remote, ClientID: c.clientID, Principal: c.principal}, err
 }
@@ -116,12 +108,9 @@ func (c *conn) DeniedOrClose(r access.Right, names []string) map[string]bool {
 var errCannotAsk = errors.New("the client's connection cannot ask the broker now")
 
 // DeniedBetweenRequests implements call.Rights.
-func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map[string]bool, err error) {
+func (c *directConn) DeniedBetweenRequests(r access.Right, names []string) (denied map[string]bool, err error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
-	if c.origin != nil {
-		return c.rights.Denied(originBroker{c.origin, relay.Background}, c.freshness(time.Now()), r, names)
-	}
 	err = errCannotAsk
 	c.guard(func() {
 		c.betweenRequests(func() {
@@ -135,7 +124,7 @@ func (c *conn) DeniedBetweenRequests(r access.Right, names []string) (denied map
 
 // betweenRequests calls ask only if kcoord may send a request of its own to the broker now. The client must have an open
 // connection to the broker, and its SASL session, if any, must be valid.
-func (c *conn) betweenRequests(ask func()) {
+func (c *directConn) betweenRequests(ask func()) {
 	switch {
 	case c.broker == nil || c.endError() != nil:
 	case c.session != nil:
@@ -155,7 +144,7 @@ const (
 // GroupOperations implements call.Rights.
 func (c *conn) GroupOperations(groups []string) map[string]access.Operations {
 	pauses := 0
-	found, err := access.GroupOperations(c.AskBroker(), groups, func() bool {
+	found, err := access.GroupOperations(c.kind.AskBroker(), groups, func() bool {
 		if pauses++; pauses > coordinatorPauses {
 			c.port.lacksCoordinator.Store(true)
 		}

@@ -49,7 +49,7 @@ func answerTestRequests(nc net.Conn, b access.Broker) {
 func (s *testServer) clientWith(b access.Broker) *client {
 	here, there := net.Pipe()
 	s.t.Cleanup(func() { here.Close() })
-	s.srv.start(newConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, authorizedBy(b)))
+	s.srv.start(newDirectConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, authorizedBy(b)))
 	return &client{t: s.t, nc: here}
 }
 
@@ -144,7 +144,7 @@ func (s *testServer) clientOfScript() (*client, net.Conn) {
 	toBroker, broker := net.Pipe()
 	s.t.Cleanup(func() { here.Close(); broker.Close() })
 	dial := func(context.Context, int32, *x509.Certificate) (net.Conn, error) { return toBroker, nil }
-	s.srv.start(newConn(s.srv, there, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
+	s.srv.start(newDirectConn(s.srv, there, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
 	return &client{t: s.t, nc: here}, broker
 }
 
@@ -209,8 +209,6 @@ func TestFollowerAuthorizesRelayedRequests(t *testing.T) {
 		{&kmsg.ListGroupsRequest{}, "b", "b", true},
 		{&kmsg.ListGroupsRequest{}, access.Cluster, "a b", true},
 		{&kmsg.ListTransactionsRequest{}, "a " + access.Cluster, "a", true},
-		{&kmsg.UpdateFeaturesRequest{}, "", "31", false},
-		{&kmsg.UpdateFeaturesRequest{}, access.Cluster, "35", true}, // this leader has no features
 	} {
 		got := brief(do[kmsg.Response](s.clientWith(allowing(strings.Fields(tc.allowed)...)), 0, tc.req))
 		isRelayed := leader.wasAsked.Swap(false)
@@ -232,7 +230,7 @@ func TestWriterWaitsForFilter(t *testing.T) {
 func BenchmarkCachedRights(b *testing.B) {
 	s := newTestServer(b, replyOK)
 	s.srv.limits.Store(&Limits{AllowFor: time.Hour, MaxIdle: time.Hour})
-	c := &conn{srv: s.srv, port: authorizedBy(nil)}
+	c := &directConn{conn: conn{srv: s.srv, port: authorizedBy(nil)}}
 	k := &call.Call{Conn: c, Began: time.Now()}
 	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "orders"}}
 	for _, r := range []access.Right{access.GroupRead, access.TopicRead} {

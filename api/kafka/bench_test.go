@@ -58,7 +58,7 @@ func dialTCP(s *testServer) net.Conn { return s.client().nc }
 
 func dialPipe(s *testServer) net.Conn {
 	ours, theirs := net.Pipe()
-	s.srv.start(newConn(s.srv, theirs, &port{listener: &Listener{}, node: -1}))
+	s.srv.start(newDirectConn(s.srv, theirs, &port{listener: &Listener{}, node: -1}))
 	return ours
 }
 

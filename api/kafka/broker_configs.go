@@ -107,7 +107,7 @@ func (a alteration) guardedChange(g SettingsGuard, r alteredResource) (brokerset
 
 // asGuarded returns a dispatch table entry if a request of n bytes has a change that Options.SettingsGuard must admit. Otherwise
 // it returns nil.
-func (c *conn) asGuarded(api *call.API, h wire.Header, n int) *call.API {
+func (c *directConn) asGuarded(api *call.API, h wire.Header, n int) *call.API {
 	g := c.srv.o.SettingsGuard
 	if g == nil || api.Key != kmsg.AlterConfigs && api.Key != kmsg.IncrementalAlterConfigs {
 		return nil
@@ -127,7 +127,7 @@ func (c *conn) asGuarded(api *call.API, h wire.Header, n int) *call.API {
 
 // alterGuarded forwards the resources that both the broker and the guard accept. The broker validates the request first. So a
 // client without the right to change the settings learns nothing from the guard, such as which files exist.
-func (c *conn) alterGuarded(k *call.Call, a alteration) error {
+func (c *directConn) alterGuarded(k *call.Call, a alteration) error {
 	trial := a
 	trial.ValidateOnly = true
 	results, err := trial.ask(k)
@@ -175,7 +175,7 @@ func (c *conn) alterGuarded(k *call.Call, a alteration) error {
 }
 
 // admitChange asks the guard about one resource, and puts the guard's values into it.
-func (c *conn) admitChange(a alteration, r alteredResource) error {
+func (c *directConn) admitChange(a alteration, r alteredResource) error {
 	change, isGuarded := a.guardedChange(c.srv.o.SettingsGuard, r)
 	if !isGuarded {
 		return nil

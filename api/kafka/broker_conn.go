@@ -26,7 +26,7 @@ var unknownSoftware = upstream.Software{Name: "unknown", Version: "unknown"}
 
 // ConnectToBroker opens a broker connection for this client, unless one is already open. It also replaces a broker connection
 // that has ended while the client stayed connected.
-func (c *conn) ConnectToBroker() error {
+func (c *directConn) ConnectToBroker() error {
 	lost := c.broker
 	if lost != nil && !c.mayReplaceBroker() {
 		return nil
@@ -67,12 +67,12 @@ func (c *conn) ConnectToBroker() error {
 
 // mayReplaceBroker reports whether the connection to the broker has ended, and may be replaced. After a SASL login it may not,
 // because a new connection would lack the client's identity.
-func (c *conn) mayReplaceBroker() bool {
+func (c *directConn) mayReplaceBroker() bool {
 	return len(c.responsesEnded) > 0 && c.session == nil && c.endError() == nil
 }
 
 // readResponses is the goroutine that reads the broker's responses.
-func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
+func (c *directConn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 	err := panics.Catch(func() { b.ReadResponses(c) })
 	if err != nil {
 		c.close(err)
@@ -82,7 +82,7 @@ func (c *conn) readResponses(b *proxy.BrokerConn, ended chan<- error) {
 
 // openBroker connects to the broker, tells it the client's software, and checks its identity. With SASL, the broker
 // reveals its identity only after the login.
-func (c *conn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
+func (c *directConn) openBroker() (nc net.Conn, g upstream.Greeting, err error) {
 	up := c.srv.o.Upstream
 	if c.software.Name != upstream.SoftwareName && !c.mayBeBroker() { // transaction markers and replication must not wait behind clients
 		leave, err := c.port.dials.enter(c.srv.stop, c.done)
@@ -128,7 +128,7 @@ func (p *port) shareVersions(resp *kmsg.ApiVersionsResponse) *kmsg.ApiVersionsRe
 }
 
 // dialBroker connects to the broker of the port that the client has connected to.
-func (c *conn) dialBroker() (net.Conn, error) {
+func (c *directConn) dialBroker() (net.Conn, error) {
 	if err := c.brokerDown(); errors.Is(err, upstream.ErrOtherBroker) { // another broker must not get the client's credentials
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *Server) dialFor(ctx context.Context, p *port, node int32, client *x509.
 // checkBrokerAfterLogin checks the broker's identity before the first request of an authenticated client. It runs even if kcoord
 // handles that request itself: if the broker belonged to the wrong cluster, the client's login there would not prove who the
 // client is.
-func (c *conn) checkBrokerAfterLogin() error {
+func (c *directConn) checkBrokerAfterLogin() error {
 	ask := func(req kmsg.Request) (kmsg.Response, error) {
 		if id := c.loginCluster.Load(); id != nil && req.Key() == kmsg.Metadata.Int16() {
 			return &kmsg.MetadataResponse{ClusterID: id}, nil
@@ -161,7 +161,7 @@ func (c *conn) checkBrokerAfterLogin() error {
 }
 
 // suspectBroker makes a gateway check at once whether the broker of the client's port is still up.
-func (c *conn) suspectBroker() {
+func (c *directConn) suspectBroker() {
 	if n := c.srv.o.Upstream.Node(c.port.node); n != nil {
 		n.Lost()
 	}
@@ -169,7 +169,7 @@ func (c *conn) suspectBroker() {
 
 // brokerDown returns why the broker of the client's port is considered down, or nil. It always returns nil at the ports through
 // which clients reach the coordinator: a gateway's own port, and the port of a sidecar that is not a follower in a quorum.
-func (c *conn) brokerDown() error {
+func (c *directConn) brokerDown() error {
 	up := c.srv.o.Upstream
 	if n := up.Node(c.port.node); n != nil {
 		return n.Down(c.Context())
@@ -186,7 +186,7 @@ func (c *conn) brokerDown() error {
 //
 // The broker counts as dead only if the client's own connection to it fails, because kcoord's account may fail where clients do
 // not.
-func (c *conn) checkBrokerIsUp() error {
+func (c *directConn) checkBrokerIsUp() error {
 	up := c.srv.o.Upstream
 	if c.brokerDown() == nil && (c.port.node < 0 || slices.Contains(up.Live(), c.port.node)) {
 		return nil
@@ -207,7 +207,7 @@ const maxProducePause = 12 * time.Second
 //
 // Only a sidecar without a quorum pauses. Its port normally stays open, because clients still need it as their coordinator.
 // Gateways and quorums need no pause: their port for a dead broker refuses connections, which slows producers down.
-func (c *conn) pauseProducer() {
+func (c *directConn) pauseProducer() {
 	up := c.srv.o.Upstream
 	if c.broker != nil || c.port.listener.Gateway != nil || c.srv.o.Quorum != nil || !up.HasAddress() {
 		return
@@ -227,7 +227,7 @@ func (c *conn) pauseProducer() {
 
 // tellSoftware stores the client's software name and version, so that kcoord can pass them on when it connects to the broker. If
 // that connection is already open, it passes them on now.
-func (c *conn) tellSoftware(req *kmsg.ApiVersionsRequest) error {
+func (c *directConn) tellSoftware(req *kmsg.ApiVersionsRequest) error {
 	software := upstream.Software{Name: req.ClientSoftwareName, Version: req.ClientSoftwareVersion}
 	if software.Name == "" || software == c.software || len(software.Name)+len(software.Version) > maxSoftwareBytes {
 		return nil
@@ -248,7 +248,7 @@ const maxSoftwareBytes = 1024
 
 // scheduleKeepAlive is called after each request that kcoord has handled itself. The broker does not see such requests,
 // and would close its half of a busy connection as idle.
-func (c *conn) scheduleKeepAlive() {
+func (c *directConn) scheduleKeepAlive() {
 	if c.greeting.Versions != nil {
 		c.keepAliveLater(c.clientID)
 	}
@@ -256,7 +256,7 @@ func (c *conn) scheduleKeepAlive() {
 
 // keepAliveLater schedules the next ping to the broker, unless one is already scheduled. The time between two pings is a third of
 // the broker's idle timeout, and at least keepAliveDelay.
-func (c *conn) keepAliveLater(clientID string) {
+func (c *directConn) keepAliveLater(clientID string) {
 	if c.keepAliveIsDue.CompareAndSwap(false, true) {
 		delay := max(c.srv.limits.Load().BrokerMaxIdle/3-time.Since(c.keptAliveAt), keepAliveDelay)
 		c.keepAliveTimer.Store(time.AfterFunc(delay, func() { c.guard(func() { c.keepAlive(clientID) }) }))
@@ -265,7 +265,7 @@ func (c *conn) keepAliveLater(clientID string) {
 
 // keepAlive pings the broker, so that the broker does not close the connection as idle. It schedules another ping if the client
 // is still waiting for a response from kcoord, for example to a JoinGroup.
-func (c *conn) keepAlive(clientID string) {
+func (c *directConn) keepAlive(clientID string) {
 	c.pingBroker(clientID)
 	c.keptAliveAt = time.Now()
 	c.keepAliveIsDue.Store(false)
@@ -278,7 +278,7 @@ func (c *conn) keepAlive(clientID string) {
 //
 // It sends nothing while a forwarded request is in flight, because the broker might read the ping only after the SASL session has
 // expired.
-func (c *conn) pingBroker(clientID string) {
+func (c *directConn) pingBroker(clientID string) {
 	c.mu.Lock()
 	broker, greeting, isQuiet := c.broker, c.greeting, c.forwarded == 0 && !c.isTranslating() && !c.passing
 	c.mu.Unlock()

@@ -31,12 +31,12 @@ func (s *Server) Clients() []clients.Connected {
 // OldClients returns the registry of the requests in old protocol versions that the server has received since it started.
 func (s *Server) OldClients() *clients.Registry { return &s.oldClients }
 
-// isIdentified reports whether conn.client is set. The caller must hold mu, unless it is the goroutine that reads the requests.
-func (c *conn) isIdentified() bool { return c.client.Connections > 0 }
+// isIdentified reports whether directConn.client is set. The caller must hold mu, unless it is the goroutine that reads the requests.
+func (c *directConn) isIdentified() bool { return c.client.Connections > 0 }
 
 // identify reads the client id from a connection's first request, and from each request in a version that Kafka 4 removed. It
 // returns errDenied if the client must not send the request.
-func (c *conn) identify(a *call.API, h *wire.Header) error {
+func (c *directConn) identify(a *call.API, h *wire.Header) error {
 	b, err := c.in.Peek(h.Size)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (c *conn) setClientID(id []byte) {
 }
 
 // setSoftware keeps the name and version of the client's library, if the request contains them.
-func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
+func (c *directConn) setSoftware(req *kmsg.ApiVersionsRequest) {
 	if req.ClientSoftwareName == "" {
 		return
 	}
@@ -73,11 +73,13 @@ func (c *conn) setSoftware(req *kmsg.ApiVersionsRequest) {
 
 // oldOutcome returns how kcoord treats this client's requests in versions that Kafka 4 removed. The policy for old clients
 // decides that by the client id of the latest request. Only the connection's reader goroutine may call oldOutcome.
-func (c *conn) oldOutcome() clients.Outcome { return c.srv.limits.Load().OldClients.Decide(c.clientID) }
+func (c *directConn) oldOutcome() clients.Outcome {
+	return c.srv.limits.Load().OldClients.Decide(c.clientID)
+}
 
 // admitOld counts a request in a version that Kafka 4 removed. It returns errDenied if the policy for old clients denies the
 // request.
-func (c *conn) admitOld(a *call.API, version int16) error {
+func (c *directConn) admitOld(a *call.API, version int16) error {
 	outcome := c.oldOutcome()
 	req := clients.OldRequest{Client: clients.Client{ID: c.clientID, Host: c.host}, API: c.srv.m.apis[a.Key].name, Version: version}
 	c.srv.m.oldRequests.WithLabelValues(req.API, strconv.Itoa(int(version)), string(outcome)).Inc()
@@ -90,7 +92,7 @@ func (c *conn) admitOld(a *call.API, version int16) error {
 	return nil
 }
 
-func (c *conn) warnOld(req clients.OldRequest, outcome clients.Outcome) {
+func (c *directConn) warnOld(req clients.OldRequest, outcome clients.Outcome) {
 	dropped, ok := c.srv.oldClientsLog.allow(time.Now())
 	if !ok {
 		return
@@ -108,7 +110,7 @@ func (c *conn) warnOld(req clients.OldRequest, outcome clients.Outcome) {
 
 // withoutDenied removes the old API versions from the ApiVersions announcement if the client must not use them. The old versions
 // of Produce stay, as in Kafka 4, because librdkafka turns off compression if version 0 is missing (KAFKA-18659).
-func (c *conn) withoutDenied(all *announcement) *announcement {
+func (c *directConn) withoutDenied(all *announcement) *announcement {
 	if c.oldOutcome() != clients.Denied {
 		return all
 	}

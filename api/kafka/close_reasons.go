@@ -42,7 +42,7 @@ var closeReasons = []closeReason{
 	{err: wire.ErrMemory, label: "too_large", level: zerolog.WarnLevel},
 	{err: errUnknownAPI, label: "unsupported", level: zerolog.WarnLevel},
 	{err: errVersion, label: "unsupported", level: zerolog.WarnLevel},
-	{err: errDenied, label: "denied", level: zerolog.DebugLevel}, // conn.warnOld has already logged a warning
+	{err: errDenied, label: "denied", level: zerolog.DebugLevel}, // warnOld has already logged a warning
 	{err: errSlowReader, label: "slow_reader", level: zerolog.WarnLevel},
 	{err: panics.ErrRecovered, label: "panic", level: zerolog.WarnLevel},
 

@@ -16,119 +16,98 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/hostacl"
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/internal/legacy"
-	"github.com/kcoord/kcoord/api/kafka/internal/workarounds"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
-	"github.com/kcoord/kcoord/api/kafka/upstream"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/coordinator/group"
-	"github.com/kcoord/kcoord/internal/model/clients"
 	"github.com/kcoord/kcoord/internal/net/clienthost"
 	"github.com/kcoord/kcoord/internal/net/shortio"
 	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/peer/nodekey"
 )
 
-// conn is the connection of one client. Up to three goroutines work on it:
+// conn has what the two kinds of connection share: the requests in flight, and the identity of the client. A directConn has the
+// client's socket, and a relayedConn stands for a client of a follower. Two goroutines work on a conn:
 //
-//   - The reader (serve) reads the requests and passes them to their handlers. These run on a large stack that is
-//     borrowed from a pool (see package stacks).
+//   - The reader reads the requests and passes them to their handlers. These run on a large stack that is borrowed from a pool
+//     (see package stacks).
 //   - The writer (write) sends the responses in the order of the requests. It runs only while responses are ready.
-//   - BrokerConn.ReadResponses reads the broker's responses. It starts when the first request is forwarded. If
-//     no earlier response is pending, it runs the writer itself.
 type conn struct {
 	srv      *Server
+	kind     kind // the directConn or relayedConn that embeds this conn
 	nc       net.Conn
-	socket   *net.TCPConn   // the socket below nc's TLS; nil for a relayed request
-	port     *port          // the port that the client has connected to
+	port     *port          // the port that the client has connected to; a relayedConn has an empty one
 	number   uint64         // later connections have higher numbers
 	remote   string         // host:port
 	host     string         // in Kafka's format: "/127.0.0.1"
 	in       wire.Reader    // used by the reader
 	out      shortio.Socket // used by the goroutine that is writing
 	activity atomic.Uint64  // counts reads and writes
-	lastSeen activity       // used by Server.sweep
+
+	peerKind       atomic.Int32 // see notePeer
+	isProvenBroker atomic.Bool  // see checkIsBroker
 
 	// Strings from the latest requests. Most requests repeat them, so they need not be copied again.
 	clientID string
 	recent   call.Recent
 
-	oldBatches   legacy.Cache // used by the reader
-	controlledID string       // the transactional id of the latest control request, such as InitProducerId or EndTxn; used by the reader
+	certificate *x509.Certificate // the client's verified certificate, or nil
+	session     *access.Session   // nil unless the client has connected to a listener of this node that has SASL
 
-	loginCluster atomic.Pointer[string] // the broker's cluster id, if a SASL login has shown it
-
-	software       upstream.Software // from the client's ApiVersions request; used by the reader
-	needsCheck     bool              // the broker's identity must be checked after the login; used by the reader
-	expectedNode   int32             // the node id in the client's ApiVersions request, possibly a made-up id from aliasID; used by the reader
-	responsesEnded chan error        // gets the result of readResponses
-	keepAliveIsDue atomic.Bool       // a timer will call keepAlive
-	keepAliveTimer atomic.Pointer[time.Timer]
-	keptAliveAt    time.Time // when keepAlive last ran, or else the time of the first dial; keepAliveIsDue guards it like a lock
-
-	isSpare        bool         // the connection is beyond the limits for clients (see takeSpare); used by the reader
-	peerKind       atomic.Int32 // see notePeer
-	isProvenBroker atomic.Bool  // see checkIsBroker
-
-	workarounds workarounds.Conn
-	isWoken     atomic.Bool // kcoord has closed the connection, or its sending half, because the client seemed to hang; see wake
-
-	certificate *x509.Certificate   // the client's verified certificate, or nil
-	session     *access.Session     // nil on a listener without SASL
-	rights      access.Cache        // used by the reader
-	hostLimits  hostLimits          // used by the reader
-	principal   string              // empty until an audit line or the history needs it; used by the reader
-	sender      *group.Sender       // nil until Sender is called; used by the reader
-	hasFetched  bool                // the client has fetched offsets; used by the reader
-	nodeKey     nodekey.Fingerprint // empty unless another kcoord has opened the connection; used by the reader
-	saslErr     error               // ends the connection after the response that reports it; used by the reader
-
-	role         *Role    // this node's role for the current request; used by the reader
-	predatesTerm bool     // this node's role has changed since it accepted the connection; used by the reader
-	isRelayed    bool     // this conn stands for a client that is connected to a follower
-	origin       *origin  // set only if a follower relays the whole connection, rather than a single request that it has authorized
-	relaying     relaying // used if this node is a follower that relays the requests to the leader
+	// The reader uses these fields.
+	rights       access.Cache
+	principal    string        // empty until an audit line or the history needs it
+	sender       *group.Sender // nil until Sender is called
+	hasFetched   bool          // the client has fetched offsets
+	controlledID string        // the transactional id of the latest control request, such as InitProducerId or EndTxn
+	role         *Role         // this node's role for the current request
+	predatesTerm bool          // this node's role has changed since it accepted the connection
 
 	// reading is held by the reader while it handles a request or ends the connection. Any other goroutine that holds this lock
 	// may send a request to the broker in the reader's place.
 	reading sync.Mutex
 
 	mu        sync.Mutex
-	changed   sync.Cond         // wakes the reader
-	calls     []*slot           // the calls in flight, in the order of their requests
-	forwarded int               // number of calls that the broker has not answered
-	weight    int               // sum of the weights of all calls; see windowBytes
-	handling  *slot             // the call whose handler is running; only the reader may use it
-	writing   bool              // whether a goroutine is writing responses; there is never a second one
-	writer    func()            // c.runWriter, bound once, because a go statement with the method would allocate
-	passing   bool              // the running handler waits for the broker; see conn.Forward
-	draining  bool              // the server shuts down
-	brokerErr error             // why the connection to the broker has ended
-	closeErr  error             // why the connection was closed
-	done      chan struct{}     // closed together with the connection
-	broker    *proxy.BrokerConn // nil until a request is forwarded
-	greeting  upstream.Greeting // the result of the first ApiVersions request to the broker; zero if the broker runs inside kcoord
-	client    clients.Connected // only the reader changes it
+	changed   sync.Cond     // wakes the reader
+	calls     []*slot       // the calls in flight, in the order of their requests
+	forwarded int           // number of calls that the broker has not answered
+	weight    int           // sum of the weights of all calls; see windowBytes
+	handling  *slot         // the call whose handler is running; only the reader may use it
+	writing   bool          // whether a goroutine is writing responses; there is never a second one
+	writer    func()        // c.runWriter, bound once, because a go statement with the method would allocate
+	draining  bool          // the server shuts down
+	brokerErr error         // why the connection to the broker has ended
+	closeErr  error         // why the connection was closed
+	done      chan struct{} // closed together with the connection
 }
 
-func newConn(s *Server, nc net.Conn, p *port) *conn {
-	c := &conn{srv: s, nc: nc, port: p, remote: nc.RemoteAddr().String(), done: make(chan struct{}), software: unknownSoftware}
-	c.host = clienthost.Of(nc.RemoteAddr())
-	c.workarounds = s.workarounds.NewConn()
-	c.socket, _ = nc.(*net.TCPConn)
-	limitUnsent(c.socket, maxUnsent)
-	c.changed.L, c.writer = &c.mu, c.runWriter
-	c.role = s.latestRole()
-	return c
+// kind is a *directConn or a *relayedConn. Handlers see it as a call.Conn, and need not know which of the two it is.
+type kind interface {
+	call.Conn
+
+	// ignoresACLs reports whether the operator has turned authorization off, even if the brokers have an authorizer.
+	ignoresACLs() bool
+	// isGuarded reports whether kcoord refuses late transactional requests from this client's older connections. That is stricter
+	// than Kafka, so it suits only some clients: a producer must use one connection at a time, and must retry a request whose
+	// connection is closed.
+	isGuarded() bool
+	// askedBroker returns the broker to whose sidecar the client has sent a request, or -1 if that does not matter for the API.
+	askedBroker(key kmsg.Key) int32
+
+	// noteHandled runs on the reader after the handler of k has returned, and before the response is written.
+	noteHandled(k *slot)
+	// appendResponse appends the response of k to buf. It returns false if the connection is closed.
+	appendResponse(k *slot, buf *[]byte) bool
+	// endWaits ends the waits that would delay a shutdown. REQUIRES mu.
+	endWaits()
+	// closeSockets closes nc and the connection's other sockets. REQUIRES mu.
+	closeSockets(cause error)
 }
 
-// runReader is the goroutine of the reader.
-func (c *conn) runReader() {
-	err := panics.Try(c.serve)
-	c.guard(func() { c.finish(err) })
-	if c.isWoken.Load() && !errors.Is(err, panics.ErrRecovered) { // conn.wake has ended the connection on purpose, so any error except a panic is only a consequence of that
-		err = errWake
-	}
-	c.guard(func() { c.srv.removeConn(c, err) })
+// init prepares the conn that k embeds.
+func (c *conn) init(s *Server, k kind, nc net.Conn, p *port, role *Role) {
+	c.srv, c.kind, c.nc, c.port, c.role = s, k, nc, p, role
+	c.remote, c.host = nc.RemoteAddr().String(), clienthost.Of(nc.RemoteAddr())
+	c.in.Src, c.in.Activity, c.in.Memory = nc, &c.activity, s.memory.buffers
+	c.changed.L, c.writer, c.done = &c.mu, c.runWriter, make(chan struct{})
 }
 
 // guard runs work, and closes the connection if it panics.
@@ -140,36 +119,6 @@ func (c *conn) guard(work func()) {
 
 // Abort implements call.Conn.
 func (c *conn) Abort(err error) { c.close(err) }
-
-// serve reads requests until the connection ends.
-func (c *conn) serve() error {
-	c.awaitNumber()
-	defer c.relaying.close()
-	if err := c.secure(); err != nil {
-		return err
-	}
-	c.in.Src, c.in.Activity, c.in.Memory = c.nc, &c.activity, c.srv.memory.buffers
-	var n int // the size of the current request
-	request := func() error { return c.request(n) }
-	for {
-		if err := cmp.Or(c.saslErr, c.endError(), c.checkQueued()); err != nil {
-			return err
-		}
-		if err := c.readRawTokens(); err != nil {
-			return c.readError(err, 0)
-		}
-		var err error
-		if n, err = c.nextFrame(); err != nil {
-			return c.readError(err, n)
-		}
-		if err := c.srv.stacks.Try(request); err != nil {
-			return c.readError(err, n)
-		}
-		if err := c.checkRefusals(); err != nil {
-			return err
-		}
-	}
-}
 
 // readError returns why the connection ends after an error. The argument size is the size of the request that failed.
 func (c *conn) readError(err error, size int) error {
@@ -200,6 +149,21 @@ type badRequest struct {
 
 func (e *badRequest) Unwrap() error { return e.error }
 
+// readHeader reads the header of a request of n bytes, without its tagged fields.
+func (c *conn) readHeader(h *wire.Header, n int) error {
+	if n < wire.MinHeaderSize {
+		return wire.ErrMalformed
+	}
+	b, err := c.in.Peek(wire.MinHeaderSize)
+	if err != nil {
+		return err
+	}
+	if h.Parse(b) > n {
+		return wire.ErrMalformed
+	}
+	return nil
+}
+
 // gather reads a whole request and the tagged fields of its header.
 func (c *conn) gather(a *call.API, h *wire.Header, n int) ([]byte, error) {
 	b, err := c.in.Peek(n)
@@ -220,38 +184,21 @@ func (c *conn) gather(a *call.API, h *wire.Header, n int) ([]byte, error) {
 	return b, nil
 }
 
-// own reads a request of n bytes that kcoord handles itself, and passes it to its handler.
-func (c *conn) own(a *call.API, h *wire.Header, n int) error {
-	b, err := c.gather(a, h, n)
-	if err != nil {
-		return err
-	}
-	c.setClientID(h.ClientID)
-	if isDirect, err := c.isForBrokerItself(a, h.Version, b[h.Size:]); err != nil {
-		return err
-	} else if isDirect {
-		return c.forward(a, h, n, false, nil)
-	}
-	elements := 0
+// beginOwn checks the body of a request of n bytes that kcoord handles itself, and gives the request its place in the order of
+// responses. It also returns the number of its array elements, or 0 for a small request.
+func (c *conn) beginOwn(a *call.API, h *wire.Header, body []byte, n int) (k *slot, elements int, err error) {
 	if n > freeElements && h.Version <= a.Max { // a request of at most freeElements bytes cannot have more than freeElements array elements
 		var ok bool
-		if elements, ok = wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, b[h.Size:]); !ok || (elements > freeElements && c.isStranger()) {
-			return wire.ErrMalformed
+		if elements, ok = wire.Validate(a.Key.Int16(), h.Version, h.Version >= a.Flexible, body); !ok || (elements > freeElements && c.isStranger()) {
+			return nil, 0, wire.ErrMalformed
 		}
 	}
 	weight := n
 	if !a.Pipelined {
 		weight = windowBytes
 	}
-	k, err := c.begin(a, h, weight, false)
-	if err != nil {
-		return err
-	}
-	c.noteBody(k, b[h.Size:])
-	if a.Key == kmsg.OffsetFetch && !c.isRelayed { // waitingFetch must see the client's later requests, and for a relayed request only the follower sees them
-		return c.handle(k, waitingFetch{k, h.Size, n}.handle, b[h.Size:], n, elements)
-	}
-	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
+	k, err = c.begin(a, h, weight, false)
+	return k, elements, err
 }
 
 // handle runs the handler of a call. Its request has n bytes.
@@ -269,11 +216,9 @@ func (c *conn) handle(k *slot, handler call.Handler, body []byte, n, elements in
 		c.withdraw(k)
 		return err
 	}
-	c.filterResponse(k)
 	c.in.Discard(n)
-	c.noteNextRequest()
+	c.kind.noteHandled(k)
 	c.handled(k)
-	c.scheduleKeepAlive()
 	switch {
 	case release != nil: // wait until the response is written, because returning releases the reserved memory
 		c.flushed()
@@ -290,28 +235,16 @@ func (c *conn) drain() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.draining = true
-	limitUnsent(c.socket, kernelsLimit)
 	c.limitWriteTime()
 	for _, k := range c.calls {
 		if k.API.Parks && !k.forwarded && !k.ready && k != c.handling {
 			k.abandon()
 		}
 	}
-	if (c.isTranslating() && c.handling.API.Polls) || (c.passing && c.handling.API.Parks) {
-		c.broker.Close()
-	}
+	c.kind.endWaits()
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // fails only if the connection is closed
 	c.changed.Signal()
 }
-
-const (
-	// maxUnsent limits the unsent bytes in a client's socket, to about the default size of a broker's send buffer. Without this
-	// limit, Linux keeps up to 4 MiB for a client that stops reading, and a cgroup counts that memory.
-	maxUnsent = 128 << 10
-	// kernelsLimit replaces maxUnsent for writes that have a deadline. It makes the kernel's own limit apply. More responses then
-	// fit into the socket, so these writes need not wait for the client.
-	kernelsLimit = 0
-)
 
 // maxLastWrite is how long a client may take to read a response while the server shuts down.
 const maxLastWrite = 200 * time.Millisecond
@@ -343,7 +276,6 @@ func (c *conn) closeError() error {
 // finish closes the connection after the requests in flight were answered. Kafka does the same, because it handles one
 // request after the other. A client that has closed only its sending half still reads the responses.
 func (c *conn) finish(err error) {
-	defer c.loseWrites()
 	if errors.Is(err, panics.ErrRecovered) {
 		c.close(err) // after a panic, the current call may never get a response, so do not wait for it
 	}
@@ -352,17 +284,7 @@ func (c *conn) finish(err error) {
 	c.flushed()
 	c.close(err)
 	c.flushed()
-	if timer := c.keepAliveTimer.Load(); timer != nil { // a pending timer would keep the connection in memory for minutes
-		timer.Stop()
-	}
-	if c.session != nil {
-		c.session.Close()
-	}
-	if c.broker != nil && <-c.responsesEnded == nil { // if readResponses has panicked, do not release its read buffer for reuse
-		c.broker.Wait()
-	}
 	c.in.Release()
-	c.oldBatches.Clear()
 }
 
 // close closes the connection at once.
@@ -375,43 +297,7 @@ func (c *conn) close(err error) {
 	c.closeErr = err
 	close(c.done)
 	c.changed.Broadcast()
-	if c.broker != nil {
-		defer c.broker.Close()
-	}
-	if closeReasonOf(err).isRetriable && c.workarounds.ShouldReset() {
-		c.reset()
-	}
-	c.nc.Close()
-}
-
-// reset ends the client's connection with a TCP reset.
-func (c *conn) reset() {
-	if c.socket != nil && c.socket.SetLinger(0) == nil {
-		_ = c.socket.Close() // fails only if the connection is closed
-	}
-}
-
-// isWaiting reports whether the client waits for a response of kcoord. Waiting for the broker does not count, because
-// the broker closes idle connections itself.
-func (c *conn) isWaiting() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.calls) > 0 && !c.calls[0].ready && !c.calls[0].forwarded && !c.isTranslating() && !c.passing
-}
-
-// activity is what conn.isIdle remembers between its calls: the value of the counter conn.activity, and the time when the
-// connection was last known to be in use.
-type activity struct {
-	count uint64
-	at    time.Time
-}
-
-// isIdle reports whether nothing was read or written for maxIdle.
-func (c *conn) isIdle(now time.Time, maxIdle time.Duration) bool {
-	if count := c.activity.Load(); count != c.lastSeen.count || c.lastSeen.at.IsZero() || c.isWaiting() {
-		c.lastSeen = activity{count, now}
-	}
-	return now.Sub(c.lastSeen.at) >= maxIdle
+	c.kind.closeSockets(err)
 }
 
 // Context returns a context that ends when the server stops waiting for connections.

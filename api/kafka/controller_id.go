@@ -17,13 +17,13 @@ import (
 // sidecar recognizes a ZooKeeper cluster by its missing metadata.version.
 
 // brokersOnly replaces the Metadata entry of the dispatch table for a request that asks only for the brokers.
-var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).nameOwnBrokerAsController)}
+var brokersOnly = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onDirect((*directConn).nameOwnBrokerAsController)}
 
 // maxBrokersOnlyBytes is an upper bound for the size of the fields of a Metadata request that asks for no topics.
 const maxBrokersOnlyBytes = 16
 
 // isBrokersOnly reports whether a request of n bytes is a Metadata request without topics that brokersOnly must handle.
-func (c *conn) isBrokersOnly(a *call.API, h *wire.Header, n int) (bool, error) {
+func (c *directConn) isBrokersOnly(a *call.API, h *wire.Header, n int) (bool, error) {
 	if a.Key != kmsg.Metadata || h.Version < 4 || n > min(h.Size+maxBrokersOnlyBytes, freeElements) || !c.srv.hasDataBrokers() {
 		return false, nil
 	}
@@ -39,7 +39,7 @@ func (c *conn) isBrokersOnly(a *call.API, h *wire.Header, n int) (bool, error) {
 	return req.ReadFrom(b[header.Size:n]) == nil && req.Topics != nil && len(req.Topics) == 0, nil
 }
 
-func (c *conn) nameOwnBrokerAsController(k *call.Call, body []byte) error {
+func (c *directConn) nameOwnBrokerAsController(k *call.Call, body []byte) error {
 	req := &kmsg.MetadataRequest{Version: k.Version}
 	if req.ReadFrom(body) != nil {
 		return wire.ErrMalformed

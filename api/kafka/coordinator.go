@@ -105,10 +105,8 @@ func (c *conn) Owners(questions []call.Question) []ownership.Answer {
 		return slices.Repeat([]ownership.Answer{{Owner: ownership.Kcoord}}, len(questions))
 	}
 	answers := source.Owners(c.Context(), questions)
-	if !c.isRelayed || c.origin != nil { // if a follower relays one request and not the whole connection, the follower has already done these lookups
-		c.lookUpHidden(source, entity.Group, questions, answers)
-		c.lookUpHidden(source, entity.Txn, questions, answers)
-	}
+	c.lookUpHidden(source, entity.Group, questions, answers)
+	c.lookUpHidden(source, entity.Txn, questions, answers)
 	for i, q := range questions {
 		if answers[i].Owner == ownership.Kcoord && c.belongsElsewhere(q.Name) {
 			answers[i].Owner = ownership.Nobody // the client gets NOT_COORDINATOR
@@ -147,7 +145,7 @@ func (c *conn) lookUpHidden(source ownerSource, kind entity.Kind, questions []ca
 	for _, i := range hidden {
 		switch q, f := questions[i], findings[questions[i].ID]; {
 		case f == cluster.Finding{} && answers[i].Owner == ownership.Kcoord: // the broker has not found the id, but confirmAbsent has not checked that answer, so do not renew the cached owner
-		case f.Err == nil, f.IsDenied() && c.ignoresACLs():
+		case f.Err == nil, f.IsDenied() && c.kind.ignoresACLs():
 			q.Recheck, q.Found = false, ownership.Kcoord
 			if f.Has {
 				q.Found = ownership.Broker
@@ -263,25 +261,25 @@ func (c *conn) handlerWithoutOwner(kind entity.Kind, f cluster.Finding) ownershi
 
 // askNewest sends a request on the client's connection, in the newest version that the broker supports.
 func (c *conn) askNewest(_ context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
-	_, last, err := c.BrokerVersions(kmsg.Key(req.Key()))
+	_, last, err := c.kind.BrokerVersions(kmsg.Key(req.Key()))
 	if errors.Is(err, kerr.UnsupportedVersion) {
 		return nil, cluster.ErrUnsupported
 	} else if err != nil {
 		return nil, err
 	}
 	req.SetVersion(min(last, req.MaxVersion()))
-	if resp, err = c.AskBroker().Ask(req); err != nil && c.endError() == nil {
+	if resp, err = c.kind.AskBroker().Ask(req); err != nil && c.endError() == nil {
 		c.close(err)
 	}
 	return resp, err
 }
 
 // ListsBroker implements call.Ownership. It reports whether a list response includes the groups and transactional ids that the
-// broker owns. The result is false for a relayed request, because the follower adds the entries of its own broker. It is also
-// false at a gateway's own port in a quorum, because clients also ask the brokers' ports and would see the entries twice.
-func (c *conn) ListsBroker() bool {
+// broker owns. The result is false at a gateway's own port in a quorum, because clients also ask the brokers' ports and would see
+// the entries twice.
+func (c *directConn) ListsBroker() bool {
 	hasOwners := c.srv.latestRole().ownerSource() != nil
-	return hasOwners && !c.srv.o.Embedded && !c.isRelayed && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
+	return hasOwners && !c.srv.o.Embedded && (c.port.listener.Gateway == nil || c.port.node >= 0 || c.srv.o.Quorum == nil)
 }
 
 // accountTimeout limits how long a client waits for the requests that kcoord sends to brokers with kcoord's own account.
@@ -307,8 +305,8 @@ func (c *conn) ForwardWithAccount(name entity.Name, req kmsg.Request) (kmsg.Resp
 // this sidecar. Nodes identify themselves with a key: see package nodekey. A connection without a key is an ordinary client,
 // whatever its client id. A connection with an unknown key is refused, because its sender would mistake kcoord's answers for the
 // broker's.
-func (c *conn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
-	if c.clientID != cluster.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded || c.isRelayed {
+func (c *directConn) isForBrokerItself(a *call.API, version int16, body []byte) (bool, error) {
+	if c.clientID != cluster.ClientID || c.port.listener.Gateway != nil || c.srv.o.Embedded {
 		return false, nil
 	}
 	if a.Key == kmsg.ApiVersions && version <= a.Max && c.nodeKey == "" && len(body) <= maxSoftwareBytes {

@@ -1,7 +1,10 @@
 // Package kafka speaks Kafka's protocol. It answers the requests for the coordinator and forwards all others to the
 // broker.
 //
-// A connection reads requests in request.go and finds their handlers in table.go. Each handler has its own file, named
+// A client that connects to this node gets a directConn. On the leader of a quorum, a relayedConn stands for a client of a
+// follower. Both embed conn, which keeps the requests in order.
+//
+// A directConn reads requests in request.go and finds their handlers in table.go. Each handler has its own file, named
 // after the request. Most are in internal/groups, internal/offsets and internal/txns, and see the connection only
 // through internal/call. forward.go passes other requests to package proxy. translate.go passes versions that Kafka 4
 // removed to package legacy. opaque.go decides about the APIs and versions that kcoord does not understand.

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"testing"
 
@@ -120,7 +119,7 @@ func TestRelayedUpdateDoesNotPassForTheCluster(t *testing.T) {
 	req := updateOf(featureupdate.SafeDowngrade, "transaction.version", 1)
 	req.Version = 2
 	answer, err := s.srv.Answer(t.Context(), s.srv.latestRole(), "127.0.0.1:1", "", kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)[4:])
-	if err != nil || !strings.Contains(string(answer), "the same release") || v.Finalized().Epoch != 7 {
+	if err == nil || v.Finalized().Epoch != 7 {
 		t.Errorf("%q, %v, %+v", answer, err, v.Finalized())
 	}
 }

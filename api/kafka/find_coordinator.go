@@ -32,7 +32,7 @@ const (
 // For the groups and transactional ids that kcoord owns, the response names one of kcoord's ports, with the node id of the broker
 // that clients know at that address. While the node id or the owner is unknown, the response is COORDINATOR_NOT_AVAILABLE, and
 // clients ask again.
-func (c *conn) findCoordinator(k *call.Call, body []byte) error {
+func (c *directConn) findCoordinator(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
@@ -44,7 +44,7 @@ func (c *conn) findCoordinator(k *call.Call, body []byte) error {
 	if k.Version < 4 {
 		req.CoordinatorKeys = []string{req.CoordinatorKey}
 	}
-	if q := c.srv.o.Quorum; q != nil && !c.isRelayed {
+	if q := c.srv.o.Quorum; q != nil {
 		// If the quorum has no leader, wait for the election. The alternative is COORDINATOR_NOT_AVAILABLE, after which clients
 		// back off, and some give up their partitions.
 		q.AwaitLeader(c.Context())
@@ -108,7 +108,7 @@ func unavailable(k *call.Call, key string) foundCoordinator {
 }
 
 // passKeys returns the broker's FindCoordinator results for the groups or transactional ids that the broker owns.
-func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
+func (c *directConn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[string]call.Part {
 	kind := entity.Group
 	switch typ := req.CoordinatorType; {
 	case typ == transactionCoordinator:
@@ -125,7 +125,7 @@ func (c *conn) passKeys(k *call.Call, req *kmsg.FindCoordinatorRequest) map[stri
 
 // passShareKeys returns the broker's FindCoordinator results for partitions of share groups. These requests come from brokers,
 // through their sidecars.
-func (c *conn) passShareKeys(k *call.Call, keys []string) map[string]call.Part {
+func (c *directConn) passShareKeys(k *call.Call, keys []string) map[string]call.Part {
 	parts := make(map[string]call.Part, len(keys))
 	for _, key := range keys {
 		parts[key] = call.Part{Err: kerr.CoordinatorNotAvailable}
@@ -138,7 +138,7 @@ func (c *conn) passShareKeys(k *call.Call, keys []string) map[string]call.Part {
 }
 
 // findAtBroker asks the broker for the coordinators of some keys, and returns the addresses of their kcoord ports.
-func (c *conn) findAtBroker(k *call.Call, typ int8, keys []string) (found []foundCoordinator, err error) {
+func (c *directConn) findAtBroker(k *call.Call, typ int8, keys []string) (found []foundCoordinator, err error) {
 	size := len(keys)
 	if k.BrokerVersion() < 4 {
 		size = 1
@@ -164,7 +164,7 @@ func (c *conn) findAtBroker(k *call.Call, typ int8, keys []string) (found []foun
 
 // replaceAddress replaces a broker's address with the address of kcoord's port for that broker. It returns false if there is no
 // such port. A broker with a sidecar already advertises the sidecar's address.
-func (c *conn) replaceAddress(f *foundCoordinator) bool {
+func (c *directConn) replaceAddress(f *foundCoordinator) bool {
 	at, ok := nodeAddress{f.NodeID, f.Host, f.Port}, true
 	if gateway := c.port.listener.Gateway; gateway != nil {
 		at, ok = c.gatewayAddress(f.NodeID, true), gateway.HasPort(f.NodeID)
@@ -206,7 +206,7 @@ type nodeAddress struct {
 }
 
 // locateCoordinators returns an error code, or a function that tells where the client finds the coordinator of a key.
-func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string) nodeAddress) {
+func (c *directConn) locateCoordinators(typ int8) (code int16, locate func(key string) nodeAddress) {
 	var at nodeAddress
 	var ok bool
 	switch gateway := c.port.listener.Gateway; {
@@ -233,7 +233,7 @@ func (c *conn) locateCoordinators(typ int8) (code int16, locate func(key string)
 // sidecar. If the answers differed, a producer could alternate between two coordinators, and would be fenced. The wrapper returns
 // the coordinator that the client's broker names for a key. It falls back to locate if that broker names no coordinator, or names
 // a data broker.
-func (c *conn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
+func (c *directConn) agreeWithDataBrokers(k *call.Call, typ int8, keys []string, locate func(string) nodeAddress) func(string) nodeAddress {
 	if c.srv.o.Quorum == nil || !c.srv.hasDataBrokers() || len(keys) == 0 {
 		return locate
 	}
@@ -264,15 +264,16 @@ func (c *conn) belongsElsewhere(name entity.Name) bool {
 	if !a.IsForCoordinator || isForAnyBroker || a.IsForTxn != (name.Kind == entity.Txn) {
 		return false
 	}
-	if c.origin == nil && isRead(a.Key) { // the quorum's leader serves reads for any id: it lists all ids as its broker's, so tools ask it about all of them
-		return false
+	broker := c.kind.askedBroker(a.Key)
+	return broker >= 0 && c.srv.o.Layout.NamesOtherSidecar(name, broker)
+}
+
+func (c *directConn) askedBroker(key kmsg.Key) int32 {
+	if isRead(key) { // the quorum's leader serves reads for any id: it lists all ids as its broker's, so tools ask it about all of them
+		return -1
 	}
 	cluster, _ := c.srv.o.Upstream.Cluster()
-	broker := cluster.NodeID
-	if c.origin != nil {
-		broker = c.origin.latest.Load().Broker
-	}
-	return broker >= 0 && c.srv.o.Layout.NamesOtherSidecar(name, broker)
+	return cluster.NodeID
 }
 
 func isRead(key kmsg.Key) bool {
@@ -280,7 +281,7 @@ func isRead(key kmsg.Key) bool {
 }
 
 // ownAddress returns the address of kcoord's own port, paired with the given broker id.
-func (c *conn) ownAddress(id int32) (nodeAddress, bool) {
+func (c *directConn) ownAddress(id int32) (nodeAddress, bool) {
 	host, port, err := net.SplitHostPort(cmp.Or(c.port.listener.Advertised, c.nc.LocalAddr().String()))
 	n, err2 := strconv.ParseInt(port, 10, 32)
 	return nodeAddress{id, host, int32(n)}, err == nil && err2 == nil
@@ -289,7 +290,7 @@ func (c *conn) ownAddress(id int32) (nodeAddress, bool) {
 // gatewayAddress returns the address of the gateway's port for a broker. That port refuses clients while the broker is dead. So
 // if the broker is down and the client is connected to the gateway's own port, the result is the address of the gateway's own
 // port.
-func (c *conn) gatewayAddress(id int32, isUp bool) nodeAddress {
+func (c *directConn) gatewayAddress(id int32, isUp bool) nodeAddress {
 	if at, ok := c.ownAddress(id); ok && !isUp && c.port.node < 0 {
 		return at
 	}
@@ -300,7 +301,7 @@ func (c *conn) gatewayAddress(id int32, isUp bool) nodeAddress {
 
 // coordinatorNodes returns the brokers that a single gateway presents as coordinators: those that have a port and are
 // up. If none is up, it returns all that have a port.
-func (c *conn) coordinatorNodes() (ids []int32, areUp bool) {
+func (c *directConn) coordinatorNodes() (ids []int32, areUp bool) {
 	up, gateway := c.srv.o.Upstream, c.port.listener.Gateway
 	all := slices.DeleteFunc(slices.Clone(up.Live()), func(id int32) bool { return !gateway.HasPort(id) })
 	if ids = slices.DeleteFunc(slices.Clone(all), func(id int32) bool { return up.Node(id).Down(c.Context()) != nil }); len(ids) > 0 {
@@ -325,7 +326,7 @@ func coordinatorNode(ids []int32, key string) int32 {
 // Unlisted implements call.Conn. To list groups or transactional ids, a client asks every broker in Metadata, and expects each id
 // only from its coordinator. So a broker's port leaves out the ids that other ports list. kcoord's own port is not one of the
 // brokers in Metadata, so it leaves out nothing.
-func (c *conn) Unlisted() func(key string) bool {
+func (c *directConn) Unlisted() func(key string) bool {
 	switch {
 	case c.port.node < 0:
 		return func(string) bool { return false }

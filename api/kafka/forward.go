@@ -18,14 +18,13 @@ import (
 	"github.com/kcoord/kcoord/api/kafka/wire"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/panics"
-	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // maxRouteBytes limits how much of a request API.Route can read. The longest possible transactional id fits.
 const maxRouteBytes = 64 << 10
 
 // dispatch handles a request of n bytes that may be for the broker.
-func (c *conn) dispatch(a *call.API, h *wire.Header, n int) error {
+func (c *directConn) dispatch(a *call.API, h *wire.Header, n int) error {
 	if h.Version < a.Current {
 		return c.translate(a, h, n)
 	}
@@ -49,7 +48,7 @@ func (c *conn) dispatch(a *call.API, h *wire.Header, n int) error {
 }
 
 // route calls API.Route with the start of a request. It reads more of the request until API.Route can decide.
-func (c *conn) route(a *call.API, h *wire.Header, n int) (call.Route, error) {
+func (c *directConn) route(a *call.API, h *wire.Header, n int) (call.Route, error) {
 	need := min(n, h.Size+256)
 	if a.RouteByAll {
 		need = n
@@ -82,7 +81,7 @@ func (c *conn) route(a *call.API, h *wire.Header, n int) (call.Route, error) {
 
 // forward sends a request of n bytes to the broker. If silent is set, the request has no response. p is nil unless the request is
 // a transactional Produce.
-func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy.Produce) error {
+func (c *directConn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy.Produce) error {
 	c.srv.m.request(a.Key, h.Version, n)
 	if err := c.ConnectToBroker(); err != nil {
 		return err
@@ -120,10 +119,7 @@ func (c *conn) forward(a *call.API, h *wire.Header, n int, silent bool, p *proxy
 
 // BrokerVersions implements call.Broker. It first connects to the broker, because a client at a gateway's own port may be
 // forwarded to any broker, and their versions can differ.
-func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
-	if c.origin != nil {
-		return c.origin.brokerVersions(key)
-	}
+func (c *directConn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 	if err := c.ConnectToBroker(); err != nil {
 		return 0, 0, err
 	}
@@ -142,10 +138,7 @@ func (c *conn) BrokerVersions(key kmsg.Key) (first, last int16, err error) {
 
 // Forward implements call.Broker. As for other forwarded requests, only the timeout for idle connections limits the wait for the
 // response. If the broker may park the request, a shutdown also ends the wait.
-func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
-	if c.origin != nil {
-		return originBroker{c.origin, relay.Pass}.Ask(req)
-	}
+func (c *directConn) Forward(req kmsg.Request) (kmsg.Response, error) {
 	if err := c.ConnectToBroker(); err != nil {
 		return nil, err
 	}
@@ -169,7 +162,7 @@ func (c *conn) Forward(req kmsg.Request) (kmsg.Response, error) {
 // beginPassing records that the running handler is about to forward its request and wait for the broker. During a shutdown, it
 // returns false for requests that the broker may hold for a long time, such as JoinGroup. The shutdown would otherwise have to
 // wait for them.
-func (c *conn) beginPassing() bool {
+func (c *directConn) beginPassing() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.passing = !c.draining || !c.handling.API.Parks
@@ -181,15 +174,12 @@ const askTimeout = 30 * time.Second
 
 // ownRequests sends requests that kcoord has built over a client's connection to the broker.
 type ownRequests struct {
-	c        *conn
+	c        *directConn
 	clientID string
 }
 
 // AskBroker returns the client's own connection to the broker. Only the reader may use it.
-func (c *conn) AskBroker() access.Broker {
-	if c.origin != nil {
-		return originBroker{c.origin, relay.Ask}
-	}
+func (c *directConn) AskBroker() access.Broker {
 	return ownRequests{c, c.clientID}
 }
 
@@ -214,7 +204,7 @@ func (o ownRequests) Ask(req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
-func (c *conn) awaitForwarded() error {
+func (c *directConn) awaitForwarded() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.forwarded > 0 && c.closeErr == nil && c.brokerErr == nil {
@@ -227,7 +217,7 @@ func (c *conn) awaitForwarded() error {
 }
 
 // Arrived implements proxy.Responses.
-func (c *conn) Arrived(size, correlationID int32) bool {
+func (c *directConn) Arrived(size, correlationID int32) bool {
 	k := c.markAnswered(size, correlationID)
 	if k == nil {
 		return false
@@ -249,7 +239,7 @@ func (c *conn) Arrived(size, correlationID int32) bool {
 // markArrived marks the broker's response to k as ready. It reports whether the caller, the goroutine that reads from the broker,
 // must run the writer itself. That goroutine has to wait until the response is written anyway, and writing a short response costs
 // less than waking another goroutine.
-func (c *conn) markArrived(k *slot) (writeNow bool) {
+func (c *directConn) markArrived(k *slot) (writeNow bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.forwarded--
@@ -262,7 +252,7 @@ func (c *conn) markArrived(k *slot) (writeNow bool) {
 
 // markAnswered finds the first forwarded call without a response, and marks it as answered. If that call has another
 // correlation id, markAnswered returns nil.
-func (c *conn) markAnswered(size, correlationID int32) *slot {
+func (c *directConn) markAnswered(size, correlationID int32) *slot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.calls {
@@ -280,7 +270,7 @@ func (c *conn) markAnswered(size, correlationID int32) *slot {
 // BrokerLost implements proxy.Responses. It ends the client's connection, as if the client had connected to the broker directly.
 // Earlier requests that kcoord handles still get their responses, unless they are parked, like a waiting JoinGroup. In one case
 // the client stays connected: see outlivesBroker.
-func (c *conn) BrokerLost(err error) {
+func (c *directConn) BrokerLost(err error) {
 	if !errors.Is(err, wire.ErrMismatch) {
 		// The broker may have stopped, so check it now. Skip the check if the client had not logged in, because the broker also
 		// closes a connection after a failed login. Also skip it if kcoord has closed the connection itself.
@@ -307,13 +297,13 @@ func (c *conn) BrokerLost(err error) {
 // only at a gateway's own port, where the next request can go to another broker. But kcoord cannot repeat the client's SASL login
 // at the new broker, and needs that login to check the client's rights. So a SASL client stays connected only if kcoord does not
 // check its rights.
-func (c *conn) outlivesBroker() bool {
+func (c *directConn) outlivesBroker() bool {
 	return c.isAtOwnPort() && (c.session == nil || c.session.IsAuthenticated() && !c.Authorizes())
 }
 
 // brokerLostError returns errBrokerIdle if the broker has closed an idle connection. Brokers do this after
 // connections.max.idle.ms, and when they stop.
-func (c *conn) brokerLostError(err error) error {
+func (c *directConn) brokerLostError(err error) error {
 	if errors.Is(err, io.EOF) && c.isBrokerIdle() {
 		return errBrokerIdle
 	}
@@ -321,20 +311,20 @@ func (c *conn) brokerLostError(err error) error {
 }
 
 // isBrokerIdle reports whether no request of the client waits for the broker.
-func (c *conn) isBrokerIdle() bool {
+func (c *directConn) isBrokerIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.awaitsBroker()
 }
 
 // awaitsBroker is the opposite of isBrokerIdle. REQUIRES mu.
-func (c *conn) awaitsBroker() bool {
+func (c *directConn) awaitsBroker() bool {
 	return c.forwarded > 0 || c.isTranslating() || c.broker.IsAsking()
 }
 
 // relay sends the client the broker's response for call k. The buffer out contains earlier responses that are not sent
 // yet. If the connection is closed, relay returns false.
-func (c *conn) relay(k *slot, out *[]byte) bool {
+func (c *directConn) relay(k *slot, out *[]byte) bool {
 	before := len(*out)
 	r := proxy.Response{Key: k.API.Key.Int16(), Version: k.Version, CorrelationID: k.Correlation, Size: int(k.size), Produce: k.produce}
 	if k.API.Key == kmsg.Metadata || k.API.Key == kmsg.DescribeCluster {

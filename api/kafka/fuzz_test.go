@@ -46,7 +46,7 @@ func FuzzRequests(f *testing.F) {
 	other := s.client()
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		ours, theirs := net.Pipe()
-		s.srv.start(newConn(s.srv, theirs, &port{listener: &Listener{}, node: -1}))
+		s.srv.start(newDirectConn(s.srv, theirs, &port{listener: &Listener{}, node: -1}))
 		read := make(chan struct{})
 		go func() {
 			defer close(read)

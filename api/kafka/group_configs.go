@@ -16,7 +16,7 @@ const maxSearchedBytes = 256 << 10
 
 // alteredGroups returns the groups whose settings a request of n bytes changes. It does not consume the request, and
 // leaves a malformed one to the broker.
-func (c *conn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string, err error) {
+func (c *directConn) alteredGroups(a *call.API, h wire.Header, n int) (groups []string, err error) {
 	if a.Key != kmsg.IncrementalAlterConfigs && a.Key != kmsg.AlterConfigs || n > maxSearchedBytes {
 		return nil, nil
 	}

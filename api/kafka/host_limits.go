@@ -35,9 +35,9 @@ var errCutAssignment = fmt.Errorf("%w, and the ACLs have changed, so it must ask
 
 // checkHost returns an error if an ACL that names a host forbids the request. n is the size of the request in bytes. a is nil if
 // the API is unknown. If any ACL has changed, checkHost also drops the connection's cached rights.
-func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
+func (c *directConn) checkHost(a *call.API, h *wire.Header, n int) error {
 	key := kmsg.Key(h.Key)
-	if c.isRelayed || key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || !c.Authorizes() {
+	if key == kmsg.ApiVersions || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate || !c.Authorizes() {
 		return nil
 	}
 	set, err := c.srv.o.Upstream.HostACLs(c.Context())
@@ -71,7 +71,7 @@ func (c *conn) checkHost(a *call.API, h *wire.Header, n int) error {
 }
 
 // limitsIn returns the client's limits, or nil if it has none.
-func (c *conn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
+func (c *directConn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
 	if set.IsEmpty() {
 		return nil, nil
 	}
@@ -93,7 +93,7 @@ func (c *conn) limitsIn(set *hostacl.Set) (*hostacl.Limits, error) {
 
 // checkNames checks the resources that a request names against the ACLs for the client's host. It reads the whole request, but
 // leaves it in the read buffer.
-func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
+func (c *directConn) checkNames(a *call.API, h wire.Header, n int) error {
 	b, err := c.gather(a, &h, n)
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func (c *conn) checkNames(a *call.API, h wire.Header, n int) error {
 
 // filterResponse removes the names that are hidden at the client's address from the response to the running handler's request. It
 // closes the connection if that fails.
-func (c *conn) filterResponse(k *slot) {
+func (c *directConn) filterResponse(k *slot) {
 	if !c.hostLimits.Filters(k.API.Key) {
 		return
 	}
@@ -162,7 +162,7 @@ func assignedTopics(resp kmsg.Response) int {
 }
 
 // topicNames is a hostacl.TopicNames.
-func (c *conn) topicNames(ids [][16]byte) (map[[16]byte]string, error) {
+func (c *directConn) topicNames(ids [][16]byte) (map[[16]byte]string, error) {
 	req, names := &kmsg.MetadataRequest{Version: 12}, map[[16]byte]string{}
 	for _, id := range ids {
 		if t := c.srv.o.Upstream.Topics().AskedID(id); t != nil { // a topic id never gets another name, so old metadata is good enough

@@ -120,7 +120,7 @@ func (s *hostServer) answer(req kmsg.Request, isClient bool) kmsg.Response {
 func (s *hostServer) clientAt(host string) *client {
 	near, far := net.Pipe()
 	dial := func(context.Context, int32, *x509.Certificate) (net.Conn, error) { return s.dial(true), nil }
-	s.srv.start(newConn(s.srv, relayedSocket{far, &net.TCPAddr{IP: net.ParseIP(host)}}, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
+	s.srv.start(newDirectConn(s.srv, relayedSocket{far, &net.TCPAddr{IP: net.ParseIP(host)}}, &port{node: -1, listener: &Listener{Authorize: true, Dial: dial}}))
 	return &client{t: s.t, nc: near}
 }
 

@@ -12,7 +12,7 @@ import (
 
 // filteredMetadata replaces the Metadata entry of the dispatch table if the client's hostLimits affect Metadata. It filters the
 // response instead of closing the connection: many clients ask for all topics, and would lose the permitted ones too.
-var filteredMetadata = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onConn((*conn).filterMetadata)}
+var filteredMetadata = &call.API{Key: kmsg.Metadata, Max: 13, Flexible: 9, Handle: onDirect((*directConn).filterMetadata)}
 
 func (l *hostLimits) filtersMetadata() bool {
 	return l.Limits != nil && l.CheckAPI(kmsg.Metadata) != nil
@@ -23,7 +23,7 @@ func (l *hostLimits) hides(topic *string) bool {
 }
 
 // filterMetadata answers a Metadata request as the broker would if it saw the client's own address.
-func (c *conn) filterMetadata(k *call.Call, body []byte) error {
+func (c *directConn) filterMetadata(k *call.Call, body []byte) error {
 	req := &kmsg.MetadataRequest{Version: k.Version}
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err

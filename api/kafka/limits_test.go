@@ -300,7 +300,7 @@ func TestExceptionsFromConnectionLimits(t *testing.T) {
 }
 
 func TestIdleLimitTurnedOff(t *testing.T) {
-	l, c, now := Limits{MaxIdle: -time.Millisecond}, &conn{lastSeen: activity{at: time.Now()}}, time.Now()
+	l, c, now := Limits{MaxIdle: -time.Millisecond}, &directConn{lastSeen: activity{at: time.Now()}}, time.Now()
 	l.defaults()
 	if c.isIdle(now.AddDate(1, 0, 0), l.MaxIdle) {
 		t.Error("the connection is idle after a year")

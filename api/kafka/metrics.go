@@ -141,5 +141,10 @@ func (m *metrics) workedAround(name workarounds.Name) {
 // CountError implements call.Reports.
 func (c *conn) CountError(key kmsg.Key, code int16) {
 	c.srv.m.failed(key, code)
+}
+
+// CountError also tells package workarounds about the error.
+func (c *directConn) CountError(key kmsg.Key, code int16) {
+	c.conn.CountError(key, code)
 	c.workarounds.NoteError(code)
 }

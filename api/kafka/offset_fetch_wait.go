@@ -45,6 +45,7 @@ const (
 // meanwhile.
 type waitingFetch struct {
 	*slot
+	c                     *directConn
 	headerSize, frameSize int
 }
 

@@ -46,13 +46,13 @@ func isOfReplication(key kmsg.Key) bool {
 }
 
 // forwardsOpaque reports whether the client has connected to the sidecar of a broker.
-func (c *conn) forwardsOpaque() bool {
-	return c.port.listener.Gateway == nil && !c.srv.o.Embedded && !c.isRelayed
+func (c *directConn) forwardsOpaque() bool {
+	return c.port.listener.Gateway == nil && !c.srv.o.Embedded
 }
 
 // forwardOpaque forwards a request of n bytes whose API or version kcoord does not understand. If the request must not be
 // forwarded, it returns an error with the reason.
-func (c *conn) forwardOpaque(a *call.API, h *wire.Header, n int) error {
+func (c *directConn) forwardOpaque(a *call.API, h *wire.Header, n int) error {
 	switch isAllowed, err := c.mayForwardOpaque(a, h); {
 	case err != nil:
 		return err
@@ -66,7 +66,7 @@ func (c *conn) forwardOpaque(a *call.API, h *wire.Header, n int) error {
 	return c.forward(a, h, n, false, nil)
 }
 
-func (c *conn) mayForwardOpaque(a *call.API, h *wire.Header) (bool, error) {
+func (c *directConn) mayForwardOpaque(a *call.API, h *wire.Header) (bool, error) {
 	if !c.forwardsOpaque() || c.isStranger() {
 		return false, nil
 	}
@@ -107,7 +107,7 @@ func mustUnderstand(a *call.API, version int16, clientID []byte) bool {
 // such an API might write records or change a group. A client with this right gains no new power through these APIs, because it
 // can already end any transaction. Ordinary clients do not need them, because kcoord never announces them.
 func (c *conn) mayActAsBroker() (bool, error) {
-	if !c.Authorizes() {
+	if !c.kind.Authorizes() {
 		return true, nil
 	}
 	denied, err := c.Denied(access.ClusterAction, []string{access.Cluster})
@@ -116,7 +116,7 @@ func (c *conn) mayActAsBroker() (bool, error) {
 
 // forwardEnvelope forwards an Envelope if kcoord would also forward the request inside it. During a migration to KRaft,
 // brokers send their clients' admin requests to the controller in this way.
-func (c *conn) forwardEnvelope(a *call.API, h *wire.Header, n int) error {
+func (c *directConn) forwardEnvelope(a *call.API, h *wire.Header, n int) error {
 	header := *h
 	b, err := c.gather(a, &header, n)
 	if err != nil {

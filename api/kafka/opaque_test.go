@@ -54,7 +54,7 @@ func (b echoBroker) client(t *testing.T, s *passServer, l Listener) *client {
 	}
 	here, there := net.Pipe()
 	t.Cleanup(func() { here.Close() })
-	s.srv.start(newConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, &port{node: -1, listener: &l}))
+	s.srv.start(newDirectConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, &port{node: -1, listener: &l}))
 	return &client{t: t, nc: here}
 }
 
@@ -141,7 +141,7 @@ func TestOnlySidecarsAnnounceOpaqueRequests(t *testing.T) {
 		nil: {kmsg.Produce: 13, kmsg.Fetch: futureVersion, kmsg.AlterPartition: 3, futureKey: 0},
 		{}:  {kmsg.Produce: 13, kmsg.Fetch: 18, kmsg.AlterPartition: 0, futureKey: 0},
 	} {
-		c := &conn{srv: &Server{apis: served()}, port: &port{listener: &Listener{Gateway: gateway}}}
+		c := &directConn{conn: conn{srv: &Server{apis: served()}, port: &port{listener: &Listener{Gateway: gateway}}}}
 		got := announcedVersions(&newAnnouncement(c.announcedAPIs(broker), broker).resp)
 		for key, last := range want {
 			if got[key.Int16()][1] != last {

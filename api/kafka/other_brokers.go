@@ -79,10 +79,15 @@ func (c *conn) checkIsBroker() (bool, error) {
 	}
 	isBroker, err := c.mayActAsBroker()
 	c.isProvenBroker.Store(isBroker)
-	if isBroker && c.broker != nil {
+	return isBroker, err
+}
+
+// useBrokersBuffers gives the connection the brokers' receive buffers, if it may use them. After an error, it can still use those
+// of the clients.
+func (c *directConn) useBrokersBuffers() {
+	if isBroker, _ := c.checkIsBroker(); isBroker && c.broker != nil {
 		c.broker.MoveBuffer(c.receiveBuffers())
 	}
-	return isBroker, err
 }
 
 // reserveMemory is like memory.reserve, but chooses between the memory of clients and that of brokers.
@@ -98,7 +103,7 @@ func (c *conn) reserveMemory(elements int) (release func(), err error) {
 
 // receiveBuffers returns the budget for this connection's socket to the broker. Brokers have their own, so that clients cannot
 // slow down the replication.
-func (c *conn) receiveBuffers() *recvbuf.Budget {
+func (c *directConn) receiveBuffers() *recvbuf.Budget {
 	if c.isProvenBroker.Load() {
 		return c.srv.brokersBuffers
 	}
@@ -107,12 +112,12 @@ func (c *conn) receiveBuffers() *recvbuf.Budget {
 
 // takeSpare admits a connection beyond the limits for clients, because it may come from a broker. If no spare place is free,
 // takeSpare closes the oldest spare connection that is not a proven broker. REQUIRES mu.
-func (s *Server) takeSpare(c *conn) bool {
+func (s *Server) takeSpare(c *directConn) bool {
 	if is := c.port.listener.IsForReplication; is == nil || !is() {
 		return false
 	}
 	if len(s.spare) >= s.o.SpareConnections {
-		i := slices.IndexFunc(s.spare, func(other *conn) bool { return !other.isProvenBroker.Load() })
+		i := slices.IndexFunc(s.spare, func(other *directConn) bool { return !other.isProvenBroker.Load() })
 		if i < 0 {
 			return false
 		}
@@ -126,7 +131,7 @@ func (s *Server) takeSpare(c *conn) bool {
 
 // moveToSpare gives a spare place to a connection that may come from a broker. It is called if the connection needs a socket to
 // kcoord's own broker, and the clients' sockets are used up.
-func (c *conn) moveToSpare() bool {
+func (c *directConn) moveToSpare() bool {
 	s := c.srv
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,7 +144,7 @@ func (c *conn) moveToSpare() bool {
 
 // checkSpare returns errLimit if a client has taken a spare place. It allows login requests, because kcoord can recognize a broker
 // only after the login.
-func (c *conn) checkSpare(h *wire.Header) error {
+func (c *directConn) checkSpare(h *wire.Header) error {
 	if !c.isSpare || c.isProvenBroker.Load() {
 		return nil
 	}
@@ -156,9 +161,9 @@ func (c *conn) checkSpare(h *wire.Header) error {
 // the followers to fetch, and may need a broker to verify its transaction. drainInOrder stops waiting when stop is closed.
 func (s *Server) drainInOrder(stop <-chan struct{}) {
 	var byPeer [peerReplica + 1][]*conn
-	for _, c := range s.connections() {
-		kind := max(c.peer(), peerClient)
-		byPeer[kind] = append(byPeer[kind], c)
+	for _, c := range s.allConns() {
+		p := max(c.peer(), peerClient)
+		byPeer[p] = append(byPeer[p], c)
 	}
 	for _, conns := range byPeer {
 		for _, c := range conns {

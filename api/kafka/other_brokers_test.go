@@ -90,7 +90,7 @@ func (s *testServer) onReplication(b accesstest.Broker) *client {
 	s.t.Cleanup(func() { here.Close() })
 	p := authorizedBy(b)
 	p.listener.IsForReplication = func() bool { return true }
-	s.srv.start(newConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, p))
+	s.srv.start(newDirectConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}, p))
 	return &client{t: s.t, nc: here}
 }
 

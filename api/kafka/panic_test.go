@@ -145,7 +145,7 @@ func (l *buggyListener) Accept() (net.Conn, error) {
 }
 
 func TestPanicWhileConnectionBeginsOrEnds(t *testing.T) {
-	for _, function := range []string{"newConn", "finish"} {
+	for _, function := range []string{"newDirectConn", "finish"} {
 		t.Run(function, func(t *testing.T) {
 			panicstest.Expect(t, 1, 0)
 			s := newTestServer(t, replyOK)

@@ -50,7 +50,7 @@ func routeProduce(version int16, body []byte) (call.Route, bool) {
 }
 
 // isSilent reports whether a request of n bytes is a Produce without a response.
-func (c *conn) isSilent(h *wire.Header, n int) bool {
+func (c *directConn) isSilent(h *wire.Header, n int) bool {
 	a := c.srv.table[kmsg.Produce]
 	if kmsg.Key(h.Key) != kmsg.Produce || a == nil || a.Route == nil {
 		return false
@@ -60,7 +60,7 @@ func (c *conn) isSilent(h *wire.Header, n int) bool {
 }
 
 // produceInTxn checks a transactional Produce request, and forwards the parts that the check allows.
-func (c *conn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) error {
+func (c *directConn) produceInTxn(a *call.API, h *wire.Header, n int, silent bool) error {
 	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
 		return err
@@ -116,10 +116,10 @@ func (s *Server) newOrderGuard() *firstbatch.Guard {
 }
 
 // AwaitResponses implements proxy.Client.Earlier. It waits until the responses to earlier requests were written.
-func (c *conn) AwaitResponses() { c.flushed() }
+func (c *directConn) AwaitResponses() { c.flushed() }
 
 // IsTxnAtBroker implements proxy.Client.Owners. It reports whether the broker owns a transactional id.
-func (c *conn) IsTxnAtBroker(id string) bool {
+func (c *directConn) IsTxnAtBroker(id string) bool {
 	return c.Owners([]call.Question{call.OfTxn(id)})[0].Owner == ownership.Broker
 }
 
@@ -164,7 +164,7 @@ func (c *conn) hasWrites() bool {
 
 // loseWrites calls writeEnded for each Produce request that the broker has not answered. It is unknown whether the records of
 // these requests were written, or still will be.
-func (c *conn) loseWrites() {
+func (c *directConn) loseWrites() {
 	c.mu.Lock()
 	var lost []func(bool)
 	for _, k := range c.calls {

@@ -137,7 +137,7 @@ func TestProduceEndAfterClientReset(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.nc.Close()
-	here := slices.DeleteFunc(s.srv.connections(), func(c *conn) bool { return c.remote != remote })
+	here := slices.DeleteFunc(s.srv.connections(), func(c *directConn) bool { return c.remote != remote })
 	moved := here[0].activity.Load()
 	slow.reply(kmsg.NewPtrHeartbeatResponse(), nil)
 	for here[0].activity.Load() == moved { // until writing the response has failed

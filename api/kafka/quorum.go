@@ -103,9 +103,9 @@ func (c *conn) leader() (Peer, bool) {
 // A request that was already queued keeps the role of the request before it, even if the term has changed. Its client may have
 // timed out and sent newer offsets to another leader. If a later term accepted the queued request, it would overwrite these
 // offsets.
-func (c *conn) nextFrame() (int, error) {
+func (c *directConn) nextFrame() (int, error) {
 	q := c.srv.o.Quorum
-	keepsRole := q == nil || c.isRelayed || (c.role != q.Role() && c.in.HasArrived())
+	keepsRole := q == nil || (c.role != q.Role() && c.in.HasArrived())
 	n, err := c.in.FrameSize(c.srv.limits.Load().MaxRequestBytes)
 	if !keepsRole && c.role != q.Role() {
 		c.role, c.predatesTerm = q.Role(), true

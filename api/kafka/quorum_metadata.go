@@ -16,7 +16,7 @@ func (p Peer) asBroker() proxy.ExtraBroker {
 }
 
 // leaderAddress returns where clients find the leader.
-func (c *conn) leaderAddress() (nodeAddress, bool) {
+func (c *directConn) leaderAddress() (nodeAddress, bool) {
 	leader, ok := c.leader()
 	id := leader.Broker
 	if c.port.listener.Gateway != nil {
@@ -27,7 +27,7 @@ func (c *conn) leaderAddress() (nodeAddress, bool) {
 
 // extraBrokers returns the gateways that Metadata and DescribeCluster list in addition to the brokers. Many clients look up the
 // coordinator's address in that list. It includes all running voters, so that no node id disappears when the leader changes.
-func (c *conn) extraBrokers() (extra []proxy.ExtraBroker) {
+func (c *directConn) extraBrokers() (extra []proxy.ExtraBroker) {
 	q := c.srv.o.Quorum
 	if q == nil || c.port.listener.Gateway == nil {
 		return nil

@@ -8,11 +8,12 @@ import (
 
 	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/wire"
+	"github.com/kcoord/kcoord/internal/peer/relay"
 )
 
 // IsForLeader reports whether a follower passes a request on to the leader. Clients send these requests to any broker,
 // without FindCoordinator, so they would not recover from NOT_COORDINATOR.
-func (c *conn) IsForLeader(k *call.Call) bool {
+func (c *directConn) IsForLeader(k *call.Call) bool {
 	if c.role.Leader == nil {
 		return false
 	}
@@ -21,8 +22,6 @@ func (c *conn) IsForLeader(k *call.Call) bool {
 		return k.Version == 0 // Kafka kept the offsets of version 0 in ZooKeeper, so clients send that version to any broker
 	case kmsg.ListGroups, kmsg.ListTransactions:
 		return !c.leavesListToLeader()
-	case kmsg.UpdateFeatures:
-		return true
 	default:
 		return false
 	}
@@ -33,7 +32,7 @@ func (c *conn) IsForLeader(k *call.Call) bool {
 //
 // The leader cannot ask the broker about the client's rights. So the handler must authorize the request first, and
 // filter the response afterwards.
-func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
+func (c *directConn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
 	if !c.IsForLeader(k) {
 		return false
 	}
@@ -54,17 +53,23 @@ func (c *conn) RelayToLeader(k *call.Call, req kmsg.Request) bool {
 // Answer handles a request that a follower got from the client at host:port. The follower has authorized it. The
 // frames have no length prefix.
 func (s *Server) Answer(ctx context.Context, role *Role, client, principal string, frame []byte) ([]byte, error) {
-	c, near, err := s.newRelayedConn(role, client)
+	r := relay.Request{
+		Conn: s.accepted.Add(1), Client: client, Principal: principal, Broker: -1,
+		Frame: append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...),
+	}
+	c, err := newRelayedConn(s, role, r, withoutBroker)
 	if err != nil {
 		return nil, err
 	}
-	defer near.Close()
-	defer context.AfterFunc(ctx, func() { near.Close() })()
-	c.principal = principal
 	c.hasFetched = true // assume that the client has fetched offsets, because the leader has not seen the client's earlier requests
-	s.start(c)
-	return roundTrip(near, append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
+	s.startRelayed(c)
+	defer c.Close()
+	defer context.AfterFunc(ctx, c.Close)()
+	return c.Handle(r)
 }
+
+// withoutBroker is the relay.Asker of a single relayed request. The follower has already asked the broker what it needs to know.
+func withoutBroker(relay.Question) relay.Answer { return relay.Answer{Failed: true} }
 
 // leavesListToLeader reports whether a follower leaves kcoord's groups or transactional ids out of its response to ListGroups or
 // ListTransactions. It does so if the client's Metadata lists the leader as a separate broker. Clients ask every broker, so this

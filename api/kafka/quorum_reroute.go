@@ -10,7 +10,7 @@ import (
 
 // needsGate reports whether a request of n bytes must go through the port's reroute.Gate, which may forward, hold or refuse it. A
 // Produce must do so if its records could be written twice when the client retries it at another gateway.
-func (c *conn) needsGate(a *call.API, h *wire.Header, n int) bool {
+func (c *directConn) needsGate(a *call.API, h *wire.Header, n int) bool {
 	if a.Key != kmsg.Produce || c.port.gate == nil {
 		return false
 	}

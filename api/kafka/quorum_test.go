@@ -243,7 +243,7 @@ func TestNodeWithoutLeaderSendsClientsAway(t *testing.T) {
 			"a follower":             {gateway, Role{Leader: &fakeLeader{}}, kerr.NotEnoughReplicas, false},
 			"a sidecar":              {&Listener{}, Role{}, kerr.NotEnoughReplicas, true},
 		} {
-			c := &conn{srv: srv, role: &tc.role, port: &port{listener: tc.listener}, workarounds: workarounds.NewServer(srv.m.workedAround).NewConn()}
+			c := &directConn{conn: conn{srv: srv, role: &tc.role, port: &port{listener: tc.listener}}, workarounds: workarounds.NewServer(srv.m.workedAround).NewConn()}
 			for i, want := range []bool{false, false, tc.want} {
 				c.CountError(kmsg.Produce, tc.err.Code)
 				if got := c.checkRefusals() != nil; got != want {

@@ -31,7 +31,7 @@ var voterAPIs = map[kmsg.Key]call.Handler{
 
 // asVoter returns a dispatch table entry if this voter must answer a request of n bytes itself instead of forwarding it.
 // Otherwise it returns nil.
-func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
+func (c *directConn) asVoter(a *call.API, h wire.Header, n int) *call.API {
 	if c.srv.o.Quorum == nil || !c.isAtOwnPort() || voterAPIs[a.Key] == nil {
 		return nil
 	}
@@ -51,7 +51,7 @@ func (c *conn) asVoter(a *call.API, h wire.Header, n int) *call.API {
 }
 
 // peek decodes a request of n bytes without consuming it. It returns false if the request is large or malformed.
-func (c *conn) peek(a *call.API, h wire.Header, n int, req kmsg.Request) bool {
+func (c *directConn) peek(a *call.API, h wire.Header, n int, req kmsg.Request) bool {
 	if n > maxSearchedBytes {
 		return false
 	}
@@ -87,7 +87,7 @@ func deleteNoConfigs(k *call.Call, req *kmsg.IncrementalAlterConfigsRequest) err
 
 func describeNoLogDirs(k *call.Call, _ *kmsg.DescribeLogDirsRequest) error {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	if k.Conn.(*conn).workarounds.ShouldNameLogDir() {
+	if k.Conn.(*directConn).workarounds.ShouldNameLogDir() {
 		empty := kmsg.NewDescribeLogDirsResponseDir()
 		empty.Dir = "/kcoord-has-no-partitions"
 		resp.Dirs = append(resp.Dirs, empty)
@@ -164,7 +164,7 @@ func describesVoter(r kmsg.DescribeConfigsRequestResource) bool {
 // because many programs read the cluster's defaults from the first listed broker, which may be a voter. The connection does not
 // know its broker's id, so describeOwnBroker tries the id of each live broker. A broker refuses every id but its own.
 func describeOwnBroker(k *call.Call, req kmsg.DescribeConfigsRequest, r kmsg.DescribeConfigsRequestResource) (kmsg.DescribeConfigsResponseResource, error) {
-	c := k.Conn.(*conn)
+	c := k.Conn.(*directConn)
 	ids := c.srv.o.Upstream.Live()
 	first := max(slices.Index(ids, c.port.describedBroker.Load()), 0) // start with the id that worked last: brokers log each refusal, and most clients share one broker
 	for _, id := range slices.Concat(ids[first:], ids[:first]) {

@@ -5,12 +5,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/kcoord/kcoord/api/kafka/internal/call"
 	"github.com/kcoord/kcoord/api/kafka/proxy"
 	"github.com/kcoord/kcoord/api/kafka/wire"
 )
 
 // request handles one request of n bytes.
-func (c *conn) request(n int) (err error) {
+func (c *directConn) request(n int) (err error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()
 	var h wire.Header
@@ -24,7 +25,7 @@ func (c *conn) request(n int) (err error) {
 		return err
 	}
 	key := kmsg.Key(h.Key)
-	if c.isWoken.Load() && !c.isSilent(&h, n) { // conn.wake has closed the sending half of the socket, so no response can be sent; the client will retry
+	if c.isWoken.Load() && !c.isSilent(&h, n) { // wake has closed the sending half of the socket, so no response can be sent; the client will retry
 		return errWake
 	}
 	c.workarounds.NoteRequest(key, h.Version)
@@ -41,7 +42,7 @@ func (c *conn) request(n int) (err error) {
 		return err
 	}
 	if key == kmsg.Fetch && c.peer() == peerReplica {
-		_, _ = c.checkIsBroker() // gives a follower the brokers' receive buffers; after an error, it can still use those of the clients
+		c.useBrokersBuffers()
 	}
 	switch {
 	case a == nil:
@@ -50,9 +51,7 @@ func (c *conn) request(n int) (err error) {
 	case a.IsOpaque || h.Version < a.Min || h.Version > a.Max:
 		return c.forwardOpaque(a, &h, n)
 	}
-	if c.origin != nil { // the follower has identified and admitted the client
-		c.followOrigin()
-	} else if a.IsOld(h.Version) || !c.isIdentified() {
+	if a.IsOld(h.Version) || !c.isIdentified() {
 		if err := c.identify(a, &h); err != nil {
 			return err
 		}
@@ -91,21 +90,36 @@ type unsupported struct {
 
 func (e *unsupported) Unwrap() error { return e.error }
 
-// header reads the header of a request of n bytes, without its tagged fields. It returns an error if the client must
-// authenticate first.
-func (c *conn) header(h *wire.Header, n int) error {
-	if n < wire.MinHeaderSize {
-		return wire.ErrMalformed
-	}
+// header is like readHeader, but returns an error if the client must authenticate first.
+func (c *directConn) header(h *wire.Header, n int) error {
 	if err := c.admitSize(n); err != nil {
 		return err
 	}
-	b, err := c.in.Peek(wire.MinHeaderSize)
+	if err := c.readHeader(h, n); err != nil {
+		return err
+	}
+	return c.admit(h.Key, n)
+}
+
+// own reads a request of n bytes that kcoord handles itself, and passes it to its handler.
+func (c *directConn) own(a *call.API, h *wire.Header, n int) error {
+	b, err := c.gather(a, h, n)
 	if err != nil {
 		return err
 	}
-	if h.Parse(b) > n {
-		return wire.ErrMalformed
+	c.setClientID(h.ClientID)
+	if isForBroker, err := c.isForBrokerItself(a, h.Version, b[h.Size:]); err != nil {
+		return err
+	} else if isForBroker {
+		return c.forward(a, h, n, false, nil)
 	}
-	return c.admit(h.Key, n)
+	k, elements, err := c.beginOwn(a, h, b[h.Size:], n)
+	if err != nil {
+		return err
+	}
+	c.noteBody(k, b[h.Size:])
+	if a.Key == kmsg.OffsetFetch {
+		return c.handle(k, waitingFetch{k, c, h.Size, n}.handle, b[h.Size:], n, elements)
+	}
+	return c.handle(k, c.handlerOf(a, b[:n]), b[h.Size:], n, elements)
 }

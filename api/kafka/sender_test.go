@@ -30,7 +30,7 @@ func TestCommitsNameTheirSender(t *testing.T) {
 		q.role.Store(role)
 		broker := &saslBroker{}
 		here, there := net.Pipe()
-		s.srv.start(newConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}}, &port{node: -1, listener: &Listener{
+		s.srv.start(newDirectConn(s.srv, relayedSocket{there, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}}, &port{node: -1, listener: &Listener{
 			SASL: true,
 			Dial: func(context.Context, int32, *x509.Certificate) (net.Conn, error) {
 				near, far := net.Pipe()

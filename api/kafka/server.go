@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"net"
 	"runtime"
@@ -110,11 +111,12 @@ type Server struct {
 
 	mu          sync.Mutex
 	listeners   map[net.Listener]struct{}
-	conns       map[*conn]struct{}
-	limited     int // the number of connections that count against the limits
+	conns       map[*directConn]struct{}
+	relayed     map[*relayedConn]struct{} // they do not count against the limits, which the followers have applied
+	limited     int                       // the number of connections that count against the limits
 	perIP       map[string]int
 	perListener map[*Listener]int
-	spare       []*conn // the connections beyond the limits, oldest first; see takeSpare
+	spare       []*directConn // the connections beyond the limits, oldest first; see takeSpare
 	draining    bool
 	running     sync.WaitGroup // connections, listeners of brokers, and sweep
 	stop        chan struct{}  // closed when the server begins to drain
@@ -134,7 +136,8 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		o: o, apis: apis, table: make(map[kmsg.Key]*call.API, len(apis)), m: newMetrics(o.Metrics, apis), stop: make(chan struct{}),
-		listeners: map[net.Listener]struct{}{}, conns: map[*conn]struct{}{}, perIP: map[string]int{}, perListener: map[*Listener]int{},
+		listeners: map[net.Listener]struct{}{}, conns: map[*directConn]struct{}{}, relayed: map[*relayedConn]struct{}{},
+		perIP: map[string]int{}, perListener: map[*Listener]int{},
 		shared:     call.Server{Topics: o.Upstream.Topics(), GroupSettings: o.Upstream.GroupSettings(), OffsetsPartitions: o.OffsetsPartitions, Log: o.Log},
 		singleRole: Role{Node: o.Node}, memory: newMemory(), brokersMemory: newMemory(), translator: legacy.NewTranslator(),
 		produce: &proxy.ProduceChecker{
@@ -144,6 +147,9 @@ func New(o Options) *Server {
 	}
 	for i := range apis {
 		s.table[apis[i].Key] = &apis[i]
+	}
+	if !s.meansCluster() {
+		s.table[kmsg.UpdateFeatures].Handle = call.Decoded(s.updateOwnFeatures)
 	}
 	s.workarounds = workarounds.NewServer(s.m.workedAround)
 	s.produce.Order = s.newOrderGuard()
@@ -216,7 +222,7 @@ func (s *Server) serve(p *port) error {
 		}
 		nc, err := l.Accept()
 		if err == nil {
-			if panics.Catch(func() { s.start(newConn(s, nc, p)) }) != nil {
+			if panics.Catch(func() { s.start(newDirectConn(s, nc, p)) }) != nil {
 				nc.Close()
 			}
 			continue
@@ -229,16 +235,12 @@ func (s *Server) serve(p *port) error {
 }
 
 // start begins to serve a connection, or closes it if there are too many connections.
-func (s *Server) start(c *conn) {
+func (s *Server) start(c *directConn) {
 	c.number = s.accepted.Add(1)
-	s.startNumbered(c)
-}
-
-func (s *Server) startNumbered(c *conn) {
 	if err := s.admit(c); err != nil {
 		c.nc.Close()
 		s.m.refused()
-		s.logClose(c, err)
+		s.logClose(&c.conn, err)
 		return
 	}
 	c.askForNumber()
@@ -246,28 +248,26 @@ func (s *Server) startNumbered(c *conn) {
 }
 
 // admit counts a connection, or returns an error if there are too many connections.
-func (s *Server) admit(c *conn) error {
+func (s *Server) admit(c *directConn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining {
 		return errLimit
 	}
-	if c.origin == nil { // a relayed connection does not count: the follower has its socket, and has applied the limits
-		if s.perIP[c.host] >= s.limits.Load().ofAddress(c.remote) { // as in Kafka, this limit applies to brokers too
-			return errLimit
-		}
-		if err := s.takeSocket(c); err != nil && !s.takeSpare(c) {
-			return err
-		}
-		s.perIP[c.host]++
+	if s.perIP[c.host] >= s.limits.Load().ofAddress(c.remote) { // as in Kafka, this limit applies to brokers too
+		return errLimit
 	}
+	if err := s.takeSocket(c); err != nil && !s.takeSpare(c) {
+		return err
+	}
+	s.perIP[c.host]++
 	s.conns[c] = struct{}{}
 	s.running.Add(1)
 	return nil
 }
 
 // takeSocket counts a connection against the limits. REQUIRES mu.
-func (s *Server) takeSocket(c *conn) error {
+func (s *Server) takeSocket(c *directConn) error {
 	limits := s.limits.Load()
 	if s.limited >= limits.MaxConnections {
 		return errLimit
@@ -286,7 +286,7 @@ func (s *Server) takeSocket(c *conn) error {
 
 // giveSockets undoes takeSocket. If the connection also has a socket to the broker, giveSockets stops counting that one too.
 // REQUIRES mu.
-func (s *Server) giveSockets(c *conn) {
+func (s *Server) giveSockets(c *directConn) {
 	s.m.open.Dec()
 	s.limited--
 	if s.perListener[c.port.listener]--; s.perListener[c.port.listener] <= 0 {
@@ -298,25 +298,23 @@ func (s *Server) giveSockets(c *conn) {
 	}
 }
 
-// removeConn is called after a connection was closed.
-func (s *Server) removeConn(c *conn, err error) {
+// removeDirect is called after a connection was closed.
+func (s *Server) removeDirect(c *directConn, err error) {
 	defer s.running.Done()
 	s.mu.Lock()
 	delete(s.conns, c)
 	if c.isSpare {
 		s.m.open.Dec()
-		s.spare = slices.DeleteFunc(s.spare, func(other *conn) bool { return other == c })
-	} else if c.origin == nil {
+		s.spare = slices.DeleteFunc(s.spare, func(other *directConn) bool { return other == c })
+	} else {
 		s.giveSockets(c)
 	}
-	if c.origin == nil {
-		if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
-			delete(s.perIP, c.host)
-		}
+	if s.perIP[c.host]--; s.perIP[c.host] <= 0 {
+		delete(s.perIP, c.host)
 	}
 	s.mu.Unlock()
 	s.m.disconnected(err)
-	s.logClose(c, err)
+	s.logClose(&c.conn, err)
 }
 
 // sweep runs until the server stops, and periodically closes idle connections. It also disconnects librdkafka clients that may be
@@ -334,7 +332,7 @@ func (s *Server) sweep() {
 		case now := <-s.sweeps.C:
 			limits := s.limits.Load()
 			for _, c := range s.connections() {
-				if c.origin == nil && c.isIdle(now, limits.MaxIdle) {
+				if c.isIdle(now, limits.MaxIdle) {
 					c.close(errIdle)
 				}
 			}
@@ -348,18 +346,28 @@ var errNotAdmitted = errors.New("the broker's settings may refuse this client")
 // Disconnect closes the connections that a listener has accepted.
 func (s *Server) Disconnect(l *Listener) {
 	for _, c := range s.connections() {
-		if c.origin == nil && c.port.listener == l {
+		if c.port.listener == l {
 			c.close(errNotAdmitted)
 		}
 	}
 }
 
-func (s *Server) connections() []*conn {
+// connections returns the connections of this node's own clients.
+func (s *Server) connections() []*directConn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all := make([]*conn, 0, len(s.conns))
+	return slices.AppendSeq(make([]*directConn, 0, len(s.conns)), maps.Keys(s.conns))
+}
+
+// allConns returns the connections of both kinds.
+func (s *Server) allConns() (all []*conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for c := range s.conns {
-		all = append(all, c)
+		all = append(all, &c.conn)
+	}
+	for c := range s.relayed {
+		all = append(all, &c.conn)
 	}
 	return all
 }
@@ -395,7 +403,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 		err = ctx.Err()
 		s.cancel()
-		for _, c := range s.connections() {
+		for _, c := range s.allConns() {
 			c.close(errDrained)
 		}
 		<-stopped

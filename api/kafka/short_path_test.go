@@ -13,7 +13,7 @@ import (
 	"github.com/kcoord/kcoord/internal/panics/panicstest"
 )
 
-// These tests concern responses that the goroutine which reads the broker writes itself. See conn.markArrived.
+// These tests concern responses that the goroutine which reads the broker writes itself. See directConn.markArrived.
 
 // unbufferedClient returns a client for which each write of kcoord blocks until the client has read all of it.
 func (s *testServer) unbufferedClient() *client { return s.clientOver(net.Pipe()) }
@@ -21,7 +21,7 @@ func (s *testServer) unbufferedClient() *client { return s.clientOver(net.Pipe()
 // clientOver makes the server serve one end of a connection, and returns a client at the other end.
 func (s *testServer) clientOver(here, there net.Conn) *client {
 	s.t.Cleanup(func() { here.Close() })
-	s.srv.start(newConn(s.srv, there, &port{listener: &Listener{}, node: -1}))
+	s.srv.start(newDirectConn(s.srv, there, &port{listener: &Listener{}, node: -1}))
 	return &client{t: s.t, nc: here}
 }
 

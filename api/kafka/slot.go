@@ -85,8 +85,8 @@ func (k *slot) response() kmsg.Response {
 	return k.resp.(kmsg.Response)
 }
 
-// appendResponse appends the frame of the response.
-func (k *slot) appendResponse(out []byte) []byte {
+// appendResponse appends the frame of a response that kcoord has built.
+func (k *slot) appendResponse(out *[]byte) {
 	resp := k.response()
 	resp.SetVersion(k.Version)
 	if k.ThrottleMillis > 0 {
@@ -94,7 +94,9 @@ func (k *slot) appendResponse(out []byte) []byte {
 			r.SetThrottle(k.ThrottleMillis)
 		}
 	}
-	return wire.AppendResponse(out, k.Correlation, resp)
+	start := len(*out)
+	*out = wire.AppendResponse(*out, k.Correlation, resp)
+	k.c.srv.m.response(k.API.Key, len(*out)-start)
 }
 
 // reset prepares a slot for another request.

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -28,9 +29,9 @@ func served() []call.API {
 		{Key: kmsg.Fetch, Current: 4, Max: 18, Polls: true},
 		{Key: kmsg.ListOffsets, Current: 1, Max: 11},
 		{Key: kmsg.Metadata, Max: 13},
-		{Key: kmsg.FindCoordinator, Max: 6, Handle: onConn((*conn).findCoordinator)},
+		{Key: kmsg.FindCoordinator, Max: 6, Handle: onDirect((*directConn).findCoordinator)},
 		{Key: kmsg.SASLHandshake, Max: 1}, // see saslAPIs
-		{Key: kmsg.ApiVersions, Max: 5, Handle: onConn((*conn).apiVersions)},
+		{Key: kmsg.ApiVersions, Max: 5, Handle: onDirect((*directConn).apiVersions)},
 		{Key: kmsg.CreateTopics, Current: 2, Max: 7, Topics: true},
 		{Key: kmsg.DeleteTopics, Current: 1, Max: 6, Topics: true, Deletes: true},
 		{Key: kmsg.DeleteRecords, Max: 2},
@@ -57,7 +58,7 @@ func served() []call.API {
 		{Key: kmsg.DescribeUserSCRAMCredentials, Max: 0},
 		{Key: kmsg.AlterUserSCRAMCredentials, Max: 0},
 		{Key: kmsg.DescribeQuorum, Max: 2},
-		{Key: kmsg.UpdateFeatures, Max: 2, Handle: onConn((*conn).updateFeatures), Parks: true},
+		{Key: kmsg.UpdateFeatures, Max: 2, Handle: onDirect((*directConn).updateClusterFeatures), Parks: true},
 		{Key: kmsg.DescribeCluster, Max: 2},
 		{Key: kmsg.DescribeProducers, Max: 0},
 		{Key: kmsg.UnregisterBroker, Max: 0},
@@ -108,7 +109,14 @@ func flexibleSince(key kmsg.Key, maxVersion int16) int16 {
 	return maxVersion + 1
 }
 
-// onConn returns the handler of an API that concerns the connection or the server, and so needs more than call.Conn.
-func onConn(handle func(*conn, *call.Call, []byte) error) call.Handler {
-	return func(k *call.Call, body []byte) error { return handle(k.Conn.(*conn), k, body) }
+var errNotDirect = errors.New("a follower has relayed a request that needs the client's own connection")
+
+// onDirect returns the handler of an API that concerns the client's socket or its port, and so needs more than call.Conn.
+func onDirect(handle func(*directConn, *call.Call, []byte) error) call.Handler {
+	return func(k *call.Call, body []byte) error {
+		if c, isDirect := k.Conn.(*directConn); isDirect {
+			return handle(c, k, body)
+		}
+		return errNotDirect
+	}
 }

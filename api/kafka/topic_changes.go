@@ -32,7 +32,7 @@ var topicRefusals = []*kerr.Error{
 
 // readChangedTopics finds the changed topics in the broker's response to the request k, and marks their cached metadata as stale.
 // It runs before the client gets that response.
-func (c *conn) readChangedTopics(k *slot) {
+func (c *directConn) readChangedTopics(k *slot) {
 	if names, isKnown := c.peekChangedTopics(k); isKnown {
 		c.srv.topicsChangedByName(names, k.API.Deletes)
 	} else {
@@ -40,7 +40,7 @@ func (c *conn) readChangedTopics(k *slot) {
 	}
 }
 
-func (c *conn) peekChangedTopics(k *slot) (names []string, isKnown bool) {
+func (c *directConn) peekChangedTopics(k *slot) (names []string, isKnown bool) {
 	resp, size := k.API.Key.Response(), int(k.size)-4
 	if size > maxTopicsResponse || k.Version > resp.MaxVersion() {
 		return nil, false

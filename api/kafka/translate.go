@@ -12,7 +12,7 @@ import (
 
 // translate handles a request of n bytes that is meant for the broker, but has a version that Kafka 4 removed. No other request
 // is in flight on the connection meanwhile.
-func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
+func (c *directConn) translate(a *call.API, h *wire.Header, n int) error {
 	body, release, err := c.gatherValid(a, h, n)
 	if err != nil {
 		return err
@@ -46,12 +46,11 @@ func (c *conn) translate(a *call.API, h *wire.Header, n int) error {
 	if g := c.greeting; g.Versions != nil && g.MaxVersion(kmsg.Fetch) < legacy.ProbeVersion {
 		old.Cache = nil
 	}
-	return c.srv.translator.Translate(c.Context(), old, k.sendTranslated)
+	return c.srv.translator.Translate(c.Context(), old, func(resp kmsg.Response) { c.sendTranslated(k, resp) })
 }
 
 // sendTranslated returns when the response is written, or the connection is closed.
-func (k *slot) sendTranslated(resp kmsg.Response) {
-	c := k.c
+func (c *directConn) sendTranslated(k *slot, resp kmsg.Response) {
 	if k.API.Topics {
 		c.srv.topicsChangedByName(changedTopics(resp, c.srv.o.Upstream.Topics()), k.API.Deletes)
 	}
@@ -73,7 +72,7 @@ func (k *slot) logRefused(topic string, partition int32, code int16, cause error
 }
 
 // isTranslating reports whether the reader is translating a request. REQUIRES mu.
-func (c *conn) isTranslating() bool {
+func (c *directConn) isTranslating() bool {
 	k := c.handling
 	return k != nil && !k.API.IsLocal() && k.Version < k.API.Current
 }

@@ -22,21 +22,20 @@ import (
 	"github.com/kcoord/kcoord/metadataversion"
 )
 
-// updateFeatures handles UpdateFeatures requests. Differences between versions:
+// UpdateFeatures has these versions:
 //
 //	0  AllowDowngrade (KIP-584), which stands for a safe downgrade
 //	1  upgrade types, and ValidateOnly (KIP-778)
 //	2  no results for single features (KIP-1022)
-func (c *conn) updateFeatures(k *call.Call, body []byte) error {
+
+// updateClusterFeatures handles UpdateFeatures requests in front of a broker.
+func (c *directConn) updateClusterFeatures(k *call.Call, body []byte) error {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version = k.Version
 	if err := wire.DecodeRequest(req, body); err != nil {
 		return err
 	}
-	if !c.srv.meansCluster() {
-		return c.updateOwnFeatures(k, req)
-	}
-	resp, err := c.updateClusterFeatures(k, req)
+	resp, err := c.forwardFeatures(k, req)
 	if err == nil {
 		k.CountError(resp.ErrorCode)
 		k.CompleteWith(resp)
@@ -44,13 +43,9 @@ func (c *conn) updateFeatures(k *call.Call, body []byte) error {
 	return err
 }
 
-// updateClusterFeatures forwards a request to the cluster, unless the features.Guard refuses it. That guard keeps the version of
+// forwardFeatures forwards a request to the cluster, unless the features.Guard refuses it. That guard keeps the version of
 // kcoord's records consistent with the cluster's feature levels.
-func (c *conn) updateClusterFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
-	if c.isRelayed { // the leader cannot forward the request: the follower has the client's connection to a broker
-		return featureupdate.Refuse(req, kerr.InvalidRequest, "Nothing was changed, because this node of kcoord does not pass the request to the cluster. "+
-			"Run the same release on all nodes."), nil
-	}
+func (c *directConn) forwardFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	_, last, err := c.BrokerVersions(kmsg.UpdateFeatures)
 	switch {
 	case errors.Is(err, kerr.UnsupportedVersion), err == nil && last < 1:
@@ -99,7 +94,8 @@ func (s *Server) awaitShown(ctx context.Context, r features.Request) {
 // The client gets the response once the finalized version has changed. kcoord rewrites the records later.
 //
 // Only kcoord dev does this, because its embedded broker has no features.
-func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
+func (s *Server) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) error {
+	c := k.Conn
 	if !k.Authorize(access.ClusterAlter, access.Cluster, updateFeaturesResponse) {
 		return nil
 	}
@@ -107,17 +103,9 @@ func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) 
 	if err != nil {
 		return err
 	}
-	if c.RelayToLeader(k, req) {
-		return nil
-	}
-	v := c.srv.o.Versions
-	if v == nil || c.IsFollower() {
-		resp := kmsg.NewPtrUpdateFeaturesResponse()
-		resp.ErrorCode = kerr.UnsupportedVersion.Code
-		if v != nil { // the leader could not be asked; clients retry after NOT_CONTROLLER
-			resp.ErrorCode = kerr.NotController.Code
-		}
-		k.CompleteWith(resp)
+	v := s.o.Versions
+	if v == nil {
+		k.CompleteWith(&kmsg.UpdateFeaturesResponse{ErrorCode: kerr.UnsupportedVersion.Code})
 		return nil
 	}
 	k.Respond = updateFeaturesResponse
@@ -129,7 +117,7 @@ func (c *conn) updateOwnFeatures(k *call.Call, req *kmsg.UpdateFeaturesRequest) 
 	}
 	change.By = by
 	ctx := c.Context()
-	go c.guard(func() { // Change reads all stored records, which can take long
+	go k.Guard(func() { // Change reads all stored records, which can take long
 		ctx, cancel := context.WithTimeout(ctx, max(time.Duration(req.TimeoutMillis)*time.Millisecond, time.Second))
 		defer cancel()
 		_, err := v.Change(ctx, change)

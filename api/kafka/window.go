@@ -39,7 +39,7 @@ func (c *conn) begin(a *call.API, h *wire.Header, weight int, forwarded bool) (*
 		return nil, errDrained
 	}
 	k := newSlot()
-	k.Conn, k.Server, k.API, k.Version, k.Correlation, k.Began = c, &c.srv.shared, a, h.Version, h.CorrelationID, time.Now()
+	k.Conn, k.Server, k.API, k.Version, k.Correlation, k.Began = c.kind, &c.srv.shared, a, h.Version, h.CorrelationID, time.Now()
 	k.c, k.forwarded, k.weight = c, forwarded, weight
 	c.weight += weight
 	if forwarded {

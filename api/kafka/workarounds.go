@@ -39,7 +39,7 @@ func (s *Server) wakeClients(now time.Time) {
 // wake makes a hanging client close its connection. A full close could lose a record that the client has just sent with acks=0,
 // because the client never resends such a record. So on a port that carries records, wake closes only kcoord's sending half, and
 // kcoord keeps reading for a while.
-func (c *conn) wake() {
+func (c *directConn) wake() {
 	c.isWoken.Store(true)
 	half, canHalfClose := c.nc.(interface{ CloseWrite() error })
 	if c.isAtOwnPort() || !canHalfClose || half.CloseWrite() != nil {
@@ -77,17 +77,17 @@ func (s *Server) clusterView() (view workarounds.Cluster) {
 
 // isAtOwnPort reports whether the client has connected to a gateway's own port. Each of the gateway's other ports stands for one
 // broker.
-func (c *conn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
+func (c *directConn) isAtOwnPort() bool { return c.port.listener.Gateway != nil && c.port.node < 0 }
 
 // lacksBroker reports whether the client cannot reach a broker. A Metadata request would then end the client's connection. A
 // failure of kcoord's own requests is not proof enough, because kcoord's account may fail while clients work. So lacksBroker also
 // tries to open the client's connection to the broker.
-func (c *conn) lacksBroker() bool {
-	return !c.isRelayed && c.srv.o.Upstream.Down() != nil && c.ConnectToBroker() != nil
+func (c *directConn) lacksBroker() bool {
+	return c.srv.o.Upstream.Down() != nil && c.ConnectToBroker() != nil
 }
 
 // awaitsRequest reports whether the connection is open, and has no request in flight.
-func (c *conn) awaitsRequest() bool {
+func (c *directConn) awaitsRequest() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.closeErr == nil && len(c.calls) == 0
@@ -95,7 +95,7 @@ func (c *conn) awaitsRequest() bool {
 
 // noteBody tells package workarounds about an AddOffsetsToTxn. It decodes the request itself, because a follower relays the
 // request without running its handler.
-func (c *conn) noteBody(k *slot, body []byte) {
+func (c *directConn) noteBody(k *slot, body []byte) {
 	if k.API.Key != kmsg.AddOffsetsToTxn || !c.workarounds.MayBeLibrdkafka() {
 		return
 	}
@@ -104,7 +104,7 @@ func (c *conn) noteBody(k *slot, body []byte) {
 	}
 }
 
-func (c *conn) noteResponse(k *slot) {
+func (c *directConn) noteResponse(k *slot) {
 	c.workarounds.NoteResponse(k.API.Key)
 	if k.API.Key == kmsg.AddOffsetsToTxn {
 		c.workarounds.NoteOffsetsAdded(time.Now())
@@ -113,7 +113,7 @@ func (c *conn) noteResponse(k *slot) {
 
 // helpWithNewAddress returns the broker's FindCoordinator result, or a replacement that makes the client forget its coordinator's
 // old address. This is needed only in a quorum of gateways, where a broker can move to another gateway and so get a new address.
-func (c *conn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
+func (c *directConn) helpWithNewAddress(k *call.Call, f foundCoordinator, isOfGroup bool) foundCoordinator {
 	gateway := c.port.listener.Gateway
 	if c.srv.o.Quorum == nil || gateway == nil || f.ErrorCode != 0 {
 		return f
@@ -143,7 +143,7 @@ func aliasID(gateway *proxy.Gateway, broker int32) int32 {
 // brokerToDial returns the broker behind the client's port, or a negative id if any broker will do. A client may connect in order
 // to reach a made-up node id (see aliasID). Then brokerToDial returns the broker that this id stands for. Any other broker would
 // answer NOT_COORDINATOR, which would cost franz-go up to 5 s of its retry timeout.
-func (c *conn) brokerToDial() int32 {
+func (c *directConn) brokerToDial() int32 {
 	if c.isAtOwnPort() && c.expectedNode >= firstAliasID {
 		for _, broker := range c.srv.o.Upstream.Live() {
 			if aliasID(c.port.listener.Gateway, broker) == c.expectedNode && c.srv.o.Upstream.Node(broker).Down(c.Context()) == nil {
@@ -157,7 +157,7 @@ func (c *conn) brokerToDial() int32 {
 // aliases returns a Metadata entry for each made-up node id (see aliasID) that FindCoordinator may have given to the client. The
 // entries must have the same address at all gateways, because the client would end its request if the address changed. So they
 // all have the address of the leader's own port.
-func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
+func (c *directConn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 	now, gateway := time.Now(), c.port.listener.Gateway
 	for _, broker := range c.srv.o.Upstream.Live() {
 		if c.workarounds.ShouldListAlias(now, c.host, broker, gateway.MovedAt(broker)) {
@@ -170,7 +170,7 @@ func (c *conn) aliases(leader Peer) (extra []proxy.ExtraBroker) {
 // checkRefusals returns an error if this follower keeps refusing the client's requests. The error closes the connection, so that
 // the client tries another node. While the quorum has a leader, checkRefusals closes only connections to the gateway's own port.
 // It spares the ports that stand for single brokers, because their connections also carry records.
-func (c *conn) checkRefusals() error {
+func (c *directConn) checkRefusals() error {
 	if !c.IsFollower() {
 		return nil
 	}

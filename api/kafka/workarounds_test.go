@@ -148,7 +148,7 @@ func TestWakeKeepsARecordWithoutAcks(t *testing.T) {
 
 func TestWakeDropsARecordThatTheClientRepeats(t *testing.T) {
 	s, b := sendAfterWake(t, 1)
-	for slices.ContainsFunc(s.srv.connections(), func(c *conn) bool { return c.isWoken.Load() }) {
+	for slices.ContainsFunc(s.srv.connections(), func(c *directConn) bool { return c.isWoken.Load() }) {
 		time.Sleep(time.Millisecond)
 	}
 	b.hangUp()

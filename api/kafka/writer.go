@@ -84,13 +84,14 @@ func (c *conn) expectsResponse() bool {
 	return k.ready || c.brokerErr == nil || !k.forwarded && !k.API.Parks
 }
 
-// writeTo appends the response of k to buf, and removes k from the calls in flight. k must be the oldest of them.
-func (c *conn) writeTo(buf *[]byte, k *slot) {
-	c.noteResponse(k)
-	start := len(*buf)
-	*buf = k.appendResponse(*buf)
-	c.srv.m.response(k.API.Key, len(*buf)-start)
+// writeTo appends the response of k to buf, and removes k from the calls in flight. k must be the oldest of them. writeTo returns
+// false if the connection is closed.
+func (c *conn) writeTo(buf *[]byte, k *slot) bool {
+	if !c.kind.appendResponse(k, buf) {
+		return false
+	}
 	c.remove(k)
+	return true
 }
 
 // runWriter is the goroutine of the writer.
@@ -115,15 +116,9 @@ func (c *conn) write() {
 		if buf == nil {
 			buf = outBuffer(k.isLarge())
 		}
-		if !k.forwarded {
-			c.writeTo(buf, k)
-			continue
+		if !c.writeTo(buf, k) {
+			return
 		}
-		c.noteResponse(k)
-		if !c.relay(k, buf) {
-			return // the connection is closed
-		}
-		c.remove(k)
 	}
 }
 
