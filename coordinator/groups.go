@@ -32,17 +32,7 @@ func (n *Node) newGroupShard(i int) shards.Group {
 		Backend: n.o.Backend,
 		Codec:   n.topics.Codec(codec),
 		New: func() shards.GroupMachine {
-			m := group.New(n.groupConfigOf(i), rand.Reader)
-			m.ShareMemberLimit(n.members.total)
-			m.ShareCatalog(n.o.Catalog)
-			m.ShareSilence(func() bool { return n.o.Topics != nil && n.o.Topics.IsSilent() })
-			m.ShareRestored(func() bool { return n.wasRestored || n.Versions.Finalized().HasLostEpochs })
-			m.ShareSessionGrace(func() time.Duration { return max(0, time.Until(n.o.SessionsFrom)) })
-			m.ShareCalendar(n.calendar.Until)
-			m.ShareTopicIDs(n.topics.StoredID)
-			m.ShareSamples(historystore.ReadSamples)
-			m.ShareShortage(func() bool { return n.o.Space.Level() >= diskspace.Short }, func() bool { return n.o.Space.Level() >= diskspace.Blocked })
-			m.ReportChanges(n.mirror.Changed)
+			m := group.New(n.groupConfigOf(i), n.groupEnv())
 			n.groupTallies[i].begin(m)
 			n.memberChecks.isLoaded[i].Store(false)
 			return m
@@ -66,6 +56,23 @@ func (n *Node) newGroupShard(i int) shards.Group {
 			n.o.Log.Error().Err(err).Msg("a shard failed; clients of its groups must try again")
 		},
 	})
+}
+
+func (n *Node) groupEnv() group.Env {
+	return group.Env{
+		Rand:             rand.Reader,
+		MemberBytes:      n.members.total,
+		Catalog:          n.o.Catalog,
+		TopicID:          n.topics.StoredID,
+		AreBrokersSilent: func() bool { return n.o.Topics != nil && n.o.Topics.IsSilent() },
+		WasRestored:      func() bool { return n.wasRestored || n.Versions.Finalized().HasLostEpochs },
+		SessionGrace:     func() time.Duration { return max(0, time.Until(n.o.SessionsFrom)) },
+		Until:            n.calendar.Until,
+		IsDiskShort:      func() bool { return n.o.Space.Level() >= diskspace.Short },
+		IsDiskBlocked:    func() bool { return n.o.Space.Level() >= diskspace.Blocked },
+		ReadSamples:      historystore.ReadSamples,
+		Changed:          n.mirror.Changed,
+	}
 }
 
 // groupEffect carries out an effect of a shard. It is called after the step is durable, and does not wait.

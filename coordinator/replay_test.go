@@ -43,7 +43,7 @@ func newGroupHarness(v metadataversion.Version) *groupHarness {
 		Index: state.Index,
 		Codec: codec,
 		New: func() groupMachine {
-			return groupChecked{Dumper: group.New(testConfig, rand.NewChaCha8([32]byte{}))}
+			return groupChecked{Dumper: group.New(testConfig, group.Env{Rand: rand.NewChaCha8([32]byte{})})}
 		},
 	})
 }
@@ -345,7 +345,7 @@ func (s *script) compare(t *rapid.T) {
 	}
 	s.loading = true // opening the shard for the replay must not write
 	defer func() { s.loading = false }()
-	fresh := group.New(testConfig, rand.NewChaCha8([32]byte{}))
+	fresh := group.New(testConfig, group.Env{Rand: rand.NewChaCha8([32]byte{})})
 	if err := s.h.Replay(fresh.Apply); err != nil {
 		return // the log failed; it is read again at the next use
 	}

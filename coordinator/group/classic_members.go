@@ -157,7 +157,7 @@ func (m *Machine) fireClassic(out *output) {
 	if e.classic() == t.Of.Group {
 		t.Of.Group.Fire(&m.step, t)
 		m.end(e, out)
-		m.remember(e, nil, out)
+		m.history.remember(e, nil, out)
 	}
 }
 

@@ -53,6 +53,6 @@ func (m *Machine) setConfig(cfg Config) {
 	m.cfg = cfg
 	m.expiry.Interval = cfg.RetentionCheckInterval
 	m.step.Config = classic.Config{InitialRebalanceDelay: cfg.InitialRebalanceDelay, MaxSize: cfg.MaxSize, MaxMemberBytes: cfg.MaxMemberBytes}
-	m.step.Config.MaxBatchBytes, m.consumers.MaxBatchBytes = m.maxBatch(), m.maxBatch()
+	m.step.Config.MaxBatchBytes, m.consumers.MaxBatchBytes = m.cfg.maxBatch(), m.cfg.maxBatch()
 	m.consumers.Config, m.consumers.MaxClassicSize, m.consumers.MaxMemberBytes = cfg.Consumer, cfg.MaxSize, cfg.MaxMemberBytes
 }

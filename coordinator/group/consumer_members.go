@@ -76,7 +76,7 @@ func (c *consumerMembers) Observe() Observed {
 func (m *Machine) consumerHeartbeat(e *entry, req ConsumerHeartbeat, out *output) *ConsumerReply {
 	r := consumer.Heartbeat{
 		ConsumerGroupHeartbeatRequest: req.ConsumerGroupHeartbeatRequest, Client: kind.Client(req.Client), Settings: req.Settings, Reply: req.Reply,
-		IsReadOnly: m.isBlocked(),
+		IsReadOnly: m.env.IsDiskBlocked(),
 	}
 	var reply *ConsumerReply
 	failure := r.Check(&m.cfg.Consumer)
@@ -172,7 +172,7 @@ func (m *Machine) fireConsumer(out *output) {
 	if e.consumer() == t.Of.Group {
 		t.Of.Group.Fire(t.Of)
 		m.end(e, out)
-		m.remember(e, nil, out)
+		m.history.remember(e, nil, out)
 	}
 }
 

@@ -32,8 +32,8 @@ func TestConsumerMemberBytes(t *testing.T) {
 			name := fmt.Sprintf("topic-%010d", i)
 			topics = append(topics, Topic{Name: name, ID: idOf(name), Partitions: int32(c.partitions)})
 		}
-		b, catalog := newBareGroup(t, 1), NewCatalog(2, topics)
-		b.ShareCatalog(func() *Catalog { return catalog })
+		b := newBareGroup(t, 1)
+		b.catalog = NewCatalog(2, topics)
 		before := liveHeap()
 		for g := range c.groups {
 			id := fmt.Sprintf("group-%010d", g)

@@ -27,23 +27,6 @@ const (
 // NewCatalog returns a catalog that owns the given topics. Each later catalog of a process must have a higher version.
 func NewCatalog(version int64, topics []Topic) *Catalog { return consumer.NewCatalog(version, topics) }
 
-// ShareCatalog sets the function that returns the cluster's topics, or nil while they are not known. The function must not block.
-// Its result is an input of the state machine, like the current time.
-func (m *Machine) ShareCatalog(catalog func() *Catalog) { m.consumers.Catalog = catalog }
-
-// ShareSilence sets the function that reports whether all brokers have stopped answering. While that function returns true, the
-// machine withholds the committed offsets from consumers.
-func (m *Machine) ShareSilence(isSilent func() bool) {
-	m.consumers.OffsetWaits = func(id, topic string, topicID [16]byte, partition int32) bool {
-		return isSilent() || m.withholds(m.dir.Find(id), topic, topicID, partition)
-	}
-}
-
-// ShareRestored sets the function that reports whether a restore, a recovery or a downgrade has ever removed records. If so,
-// consumer groups skip the epochs that the removed records may have used, so that stale commits are refused. Classic groups need
-// not skip generations, because their members get new random ids.
-func (m *Machine) ShareRestored(was func() bool) { m.consumers.WasRestored = was }
-
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat request. The response is a *ConsumerReply. The machine keeps the
 // request's strings, but none of its slices. If Version is 0 and the member has no id, the machine chooses one.
 type ConsumerHeartbeat struct {

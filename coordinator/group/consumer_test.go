@@ -17,16 +17,16 @@ import (
 // bareGroup runs the consumer group "g" without the checks of the harness, which take time in large groups.
 type bareGroup struct {
 	*Machine
-	out  output
-	next storage.Offset
+	catalog *Catalog
+	out     output
+	next    storage.Offset
 }
 
 func newBareGroup(t *testing.T, partitions int32, stored ...state.Record) *bareGroup {
 	cfg := newHarness(t.Errorf).cfg
 	cfg.Consumer.MaxSize = 1000
-	b := &bareGroup{Machine: New(cfg, &counting{})}
-	catalog := NewCatalog(1, []Topic{{Name: "t", ID: idOf("t"), Partitions: partitions}})
-	b.ShareCatalog(func() *Catalog { return catalog })
+	b := &bareGroup{catalog: NewCatalog(1, []Topic{{Name: "t", ID: idOf("t"), Partitions: partitions}})}
+	b.Machine = New(cfg, Env{Rand: &counting{}, Catalog: func() *Catalog { return b.catalog }})
 	b.apply(stored)
 	b.Loaded(epoch, "g", &b.out)
 	return b

@@ -161,8 +161,8 @@ func (m *Machine) Loaded(now time.Time, id string, out *output) {
 	m.revive(e)
 	m.resize(e, m.hard.Group(id))
 	m.dir.Loaded(e, e.idle())
-	m.resample(e)
-	m.restoreHabits(e)
+	m.history.resample(e)
+	m.history.restoreHabits(e)
 }
 
 // KeepLoaded keeps a newly loaded group in memory, because a request for it is expected soon. Eviction treats the group as if its
@@ -210,10 +210,10 @@ func (m *Machine) unload(e *entry) {
 	}
 	m.memberBytes -= e.memberBytes
 	e.resident, e.quarantined, e.hasPending = &notResident, false, false
-	m.saveHabits(e)
+	m.history.saveHabits(e)
 	m.hard.Evict(e.id)
 	if !e.Stored {
 		m.expiry.Cancel(&e.check)
-		delete(m.unsampled, e)
+		delete(m.history.unsampled, e)
 	}
 }

@@ -25,16 +25,9 @@ type Checked struct{}
 // Entity implements Request.
 func (r Check) Entity() (string, bool) { return r.Group, true }
 
-// ShareCalendar sets the function that returns how long to wait until a retention time has certainly passed. The argument end is
-// the date on which the retention time ends. If the wall clock has jumped, the wait can last beyond that date. The function's
-// result is an input of the state machine, like the current time.
-func (m *Machine) ShareCalendar(until func(end time.Time, retention time.Duration) time.Duration) {
-	m.until = until
-}
-
 func (m *Machine) check(e *entry, out *output) {
 	m.expire(e, out)
-	m.remember(e, Check{}, out)
+	m.history.remember(e, Check{}, out)
 }
 
 // expire deletes the expired offsets of a group. If the group then has neither offsets nor members, it is deleted, too
@@ -55,9 +48,9 @@ func (m *Machine) expire(e *entry, out *output) {
 	}
 	keep := hard.Pending() > 0 // the group is checked again when the marker arrives
 	hard.EachOffset(func(topic string, partition int32, o state.Offset) {
-		at, paused := m.expiresAt(e, o)
+		at, paused := m.cfg.expiresAt(e, o)
 		if !at.After(m.now) {
-			at = m.now.Add(m.until(at, m.retentionOf(o)))
+			at = m.now.Add(m.env.Until(at, m.cfg.retentionOf(o)))
 		}
 		switch {
 		case paused || isSubscribed(e.members, topic) || hard.HasPending(topic, partition):
@@ -76,22 +69,22 @@ func (m *Machine) expire(e *entry, out *output) {
 
 // expiresAt returns when an offset expires. If the commit has set an expiry time (versions 2 to 4 of OffsetCommit), that time
 // applies. Otherwise the offset expires after the retention time. paused is true if none of the group's offsets may expire now.
-func (m *Machine) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool) {
+func (c *Config) expiresAt(e *entry, o state.Offset) (at time.Time, paused bool) {
 	start, paused := e.members.RetentionStart(o.Committed)
 	// Nothing in a consumer group expires while consumer groups are turned off. During that time a downgrade may be deleting the
 	// group's records bit by bit, so the group's subscriptions may be incomplete.
-	paused = paused || e.members.Kind() == kindConsumer && !m.cfg.Consumer.Enabled
+	paused = paused || e.members.Kind() == kindConsumer && !c.Consumer.Enabled
 	if !o.Expires.IsZero() {
 		return o.Expires, paused
 	}
-	return start.Add(m.cfg.Retention), paused
+	return start.Add(c.Retention), paused
 }
 
-func (m *Machine) retentionOf(o state.Offset) time.Duration {
+func (c *Config) retentionOf(o state.Offset) time.Duration {
 	if !o.Expires.IsZero() {
 		return o.Expires.Sub(o.Committed)
 	}
-	return m.cfg.Retention
+	return c.Retention
 }
 
 // expireGroup deletes a group that has neither offsets nor members. Unlike Kafka, it keeps the group while a new member has
@@ -130,7 +123,7 @@ func (m *Machine) checkSoon(e *entry) { m.checkBy(e, m.now) }
 // checkCommitted makes sure that a group is checked when a newly committed offset expires.
 func (m *Machine) checkCommitted(e *entry, committed, expires time.Time) {
 	if e.members != nil {
-		at, _ := m.expiresAt(e, state.Offset{Committed: committed, Expires: expires})
+		at, _ := m.cfg.expiresAt(e, state.Offset{Committed: committed, Expires: expires})
 		m.checkBy(e, at)
 	}
 }

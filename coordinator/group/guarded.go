@@ -26,7 +26,7 @@ func (m *Machine) guardedCommit(e *entry, r GuardedCommit, out *output) TxnCommi
 	}
 	code, legacy := m.mayCommitWithoutMember(e, r.TxnCommit)
 	if code != none {
-		m.rememberTxnCommit(r.TxnCommit, code, legacy, out)
+		m.history.rememberTxnCommit(r.TxnCommit, code, legacy, out)
 	}
 	m.noteTxnCommit(e, r.TxnCommit, code, legacy, out)
 	return TxnCommitted{TxnCommitReply(r.TxnOffsetCommitRequest, code), legacy}

@@ -72,12 +72,14 @@ func newHarness(fail func(string, ...any)) *harness {
 
 // open starts a Machine with the records in the log, as at the first start or after a crash.
 func (h *harness) open() {
-	h.Machine = New(h.cfg, &h.rand)
-	h.Machine.ShareCatalog(func() *Catalog { return h.catalog })
-	h.Machine.ShareSilence(func() bool { return h.isSilent })
-	h.Machine.ShareTopicIDs(func(topic string) [16]byte { return map[string][16]byte{"known": {15: 9}}[topic] })
-	h.Machine.ShareSessionGrace(func() time.Duration { return h.grace })
-	h.Machine.ShareSamples(func([]byte) []history.Event { return h.samples[max(len(h.samples)-3, 0):] })
+	h.Machine = New(h.cfg, Env{
+		Rand:             &h.rand,
+		Catalog:          func() *Catalog { return h.catalog },
+		AreBrokersSilent: func() bool { return h.isSilent },
+		TopicID:          func(topic string) [16]byte { return map[string][16]byte{"known": {15: 9}}[topic] },
+		SessionGrace:     func() time.Duration { return h.grace },
+		ReadSamples:      func([]byte) []history.Event { return h.samples[max(len(h.samples)-3, 0):] },
+	})
 	h.Machine.Opened(storage.Offset(len(h.Log)))
 	clear(h.waiting)
 	var load []string

@@ -18,8 +18,8 @@ import (
 const maxReconnectPause = time.Minute
 
 // isOrdinary reports whether a commit looks like the normal progress of a consumer. The commit must not lower any offset.
-func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) bool {
-	g, by := m.hard.Group(e.id), c.By
+func (h *recorder) isOrdinary(e *entry, c *history.Commit, recs []state.Record) bool {
+	g, by := h.m.hard.Group(e.id), c.By
 	var previous time.Time // the latest commit of any of these partitions
 	for i := range recs {
 		if last := committedOffset(g, &recs[i]); last.Committed.After(previous) {
@@ -32,7 +32,7 @@ func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) b
 		if last.Offset < 0 {
 			continue
 		}
-		isMoved, isOld := next.Offset > last.Offset, last.At < m.openedAt
+		isMoved, isOld := next.Offset > last.Offset, last.At < h.openedAt
 		followsPlan := isMoved && !isOld && last.Habit == history.Habit{}
 		if followsPlan || !goesOn(&last, next, by, last.Committed.Before(previous)) {
 			return false
@@ -43,16 +43,16 @@ func (m *Machine) isOrdinary(e *entry, c *history.Commit, recs []state.Record) b
 	// kcoord forgets who sent the earlier commits when it restarts. So it assumes that a commit right after a restart comes from
 	// the group's consumer. A tool's commit is then noticed only if it moves an offset far ahead. After a rebalance, kcoord no
 	// longer makes this assumption, because a new member may have skipped deleted records.
-	followsStart := predatesStart && !e.hasRebalanced && !previous.IsZero() && m.now.Sub(previous).Abs() <= history.MaxStartPause
-	return isKnown || followsStart || !c.HadMembers && m.followReconnect(g, e.committer, by, recs)
+	followsStart := predatesStart && !e.hasRebalanced && !previous.IsZero() && h.m.now.Sub(previous).Abs() <= history.MaxStartPause
+	return isKnown || followsStart || !c.HadMembers && h.followReconnect(g, e.committer, by, recs)
 }
 
 // presumeSender records the sender of a commit as the last committer of its partitions. It does so only where the previous offset
 // was stored before the shard opened, because kcoord does not know who committed that offset. Call it only for a commit that
 // looks like a consumer's normal progress.
-func (m *Machine) presumeSender(g *state.Group, by history.Committer, recs []state.Record) {
+func (h *recorder) presumeSender(g *state.Group, by history.Committer, recs []state.Record) {
 	for i := range recs {
-		if committedOffset(g, &recs[i]).At < m.openedAt {
+		if committedOffset(g, &recs[i]).At < h.openedAt {
 			recs[i].Offset.Habit.Presume(by)
 		}
 	}
@@ -85,7 +85,7 @@ func goesOn(last, next *state.Offset, by history.Committer, wasLeftOut bool) boo
 //
 // This is a guess: if a consumer is not a group member, kcoord can identify it only by its connection. Each condition below
 // prevents some admin tool from being mistaken for that consumer.
-func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer, recs []state.Record) bool {
+func (h *recorder) followReconnect(g *state.Group, earlier, by history.Committer, recs []state.Record) bool {
 	if g == nil || !by.MayContinue(earlier) || len(recs) <= g.Offsets()/2 { // require most of the group's partitions in one commit, because a tool may reset them one by one
 		return false
 	}
@@ -96,7 +96,7 @@ func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer,
 		if step == 0 {
 			continue
 		}
-		if !last.Habit.IsSettledWith(earlier) || m.now.Sub(last.Committed).Abs() > maxReconnectPause {
+		if !last.Habit.IsSettledWith(earlier) || h.m.now.Sub(last.Committed).Abs() > maxReconnectPause {
 			return false
 		}
 		moved++
@@ -107,8 +107,8 @@ func (m *Machine) followReconnect(g *state.Group, earlier, by history.Committer,
 	if usual <= moved/2 {
 		return false
 	}
-	for h := range g.Habits {
-		h.Reconnect(earlier, by)
+	for habit := range g.Habits {
+		habit.Reconnect(earlier, by)
 	}
 	return true
 }

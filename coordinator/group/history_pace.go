@@ -11,14 +11,10 @@ import (
 // This file preserves a group's pace, which is how far its offsets usually advance, across an eviction and a restart. Without the
 // pace, the history could not tell a jump of an offset from an ordinary commit.
 
-// ShareSamples sets the function that decodes the record with a group's recent samples, which are snapshots of its offsets (see
-// SamplesPrefix). Without this function, the machine does not know after a restart how far a group's offsets usually advance.
-func (m *Machine) ShareSamples(read func(value []byte) []history.Event) { m.readSamples = read }
-
 // SamplesPrefix returns the key prefix of the record that stores a group's recent samples (snapshots of its offsets, taken for
 // the history). It returns nil unless the next load of the group should apply that record too.
 func (m *Machine) SamplesPrefix(id string) []byte {
-	if e := m.dir.Find(id); e == nil || !e.Stored || e.wasLoaded || !m.cfg.History || m.readSamples == nil || len(id) > history.MaxID {
+	if e := m.dir.Find(id); e == nil || !e.Stored || e.wasLoaded || !m.cfg.History || m.env.ReadSamples == nil || len(id) > history.MaxID {
 		return nil
 	}
 	return history.RecentSamples.PrefixOf(entity.Name{Kind: entity.Group, ID: id})
@@ -29,16 +25,16 @@ var samplesPrefix = history.RecentSamples.Prefix()
 // applySamples runs while a group is being loaded. It estimates how far the group's offsets usually advance, from the history's
 // samples (snapshots of the offsets). For each partition, it takes the smallest advance from one sample to the next, or from a
 // sample to the committed offset.
-func (m *Machine) applySamples(rec *state.Record) {
-	if !bytes.HasPrefix(rec.Key, samplesPrefix) || m.readSamples == nil {
+func (h *recorder) applySamples(rec *state.Record) {
+	if !bytes.HasPrefix(rec.Key, samplesPrefix) || h.m.env.ReadSamples == nil {
 		return
 	}
 	id, _ := history.GroupOfKey(rec.Key)
-	g := m.hard.Group(id)
-	if g == nil || m.dir.Has(id) {
+	g := h.m.hard.Group(id)
+	if g == nil || h.m.dir.Has(id) {
 		return
 	}
-	samples := m.readSamples(rec.Value)
+	samples := h.m.env.ReadSamples(rec.Value)
 	var before []history.Change
 	for _, sample := range samples {
 		for i, c := range sample.Changes {
@@ -63,16 +59,16 @@ func (m *Machine) applySamples(rec *state.Record) {
 // saveHabits runs before a group is evicted, and keeps a summary of how the group usually commits. restoreHabits reads the
 // summary when the group is loaded again. Without the summary, the next commit would look unusual, and get an event in the
 // history.
-func (m *Machine) saveHabits(e *entry) {
-	if g := m.hard.Group(e.id); g != nil && m.cfg.History {
+func (h *recorder) saveHabits(e *entry) {
+	if g := h.m.hard.Group(e.id); g != nil && h.m.cfg.History {
 		e.habit = history.SharedHabit(g.Habits)
 	}
 }
 
-func (m *Machine) restoreHabits(e *entry) {
-	if g := m.hard.Group(e.id); g != nil && e.habit != (history.Habit{}) {
-		for h := range g.Habits {
-			*h = e.habit
+func (h *recorder) restoreHabits(e *entry) {
+	if g := h.m.hard.Group(e.id); g != nil && e.habit != (history.Habit{}) {
+		for habit := range g.Habits {
+			*habit = e.habit
 		}
 	}
 	e.habit = history.Habit{}

@@ -308,7 +308,7 @@ func TestEvictionForgetsUnsampledDeletedGroups(t *testing.T) {
 	}
 	s.do(Commit{commitOf("kept", 1)})
 	s.m.Unload("kept")
-	if len(s.m.unsampled) != 1 || fmt.Sprint(s.m.Unsampled()) != "[kept]" {
-		t.Errorf("%d groups wait for a sample", len(s.m.unsampled))
+	if len(s.m.history.unsampled) != 1 || fmt.Sprint(s.m.Unsampled()) != "[kept]" {
+		t.Errorf("%d groups wait for a sample", len(s.m.history.unsampled))
 	}
 }

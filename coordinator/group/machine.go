@@ -21,6 +21,7 @@ import (
 // Machine is the state machine of the groups of one shard.
 type Machine struct {
 	cfg  Config
+	env  Env
 	hard *state.Groups // changed only by Apply
 	dir  *directory.Directory[*entry]
 
@@ -35,21 +36,7 @@ type Machine struct {
 	mustThaw    bool // consumer groups were turned on again, so the next step must call thaw
 	isUnlimited bool // lifts the size limit on the current step's records, for example those of a consumer group or of a move to kcoord
 
-	changed      func(id string, isUrgent bool) // see ReportChanges
-	sessionGrace func() time.Duration           // see ShareSessionGrace
-
-	until func(end time.Time, retention time.Duration) time.Duration // see ShareCalendar
-
-	journal     history.Journal
-	openedAt    storage.Offset // the end of the log when the shard opened
-	readSamples func(value []byte) []history.Event
-	sender      *Sender             // sender of the current request
-	txnSenders  map[int64]txnSender // sender of the pending offsets, by producer id; kept until the marker
-	topicID     func(topic string) [16]byte
-	isShort     func() bool // see ShareShortage
-	isBlocked   func() bool
-	unsampled   map[*entry]struct{} // see Unsampled
-
+	history recorder
 	checked membercheck.Table
 
 	counts Counters
@@ -86,21 +73,19 @@ type Counters struct {
 	ConsumerRebalances int64 // how often the epoch of a consumer group grew
 }
 
-// New returns a machine without groups. rand is the source of member ids.
-func New(cfg Config, rand io.Reader) *Machine {
-	m := &Machine{hard: state.NewGroups(), txnSenders: map[int64]txnSender{}, unsampled: map[*entry]struct{}{}}
+// New returns a machine without groups.
+func New(cfg Config, env Env) *Machine {
+	m := &Machine{hard: state.NewGroups()}
+	m.env = env.withDefaults(m)
 	m.dir = directory.New(newEntry, m.unload)
-	m.step.Timers, m.step.Rand, m.consumers.Rand = &m.timers, rand, rand
+	m.history = recorder{m: m, txnSenders: map[int64]txnSender{}, unsampled: map[*entry]struct{}{}}
+	m.step.Timers, m.step.Rand, m.step.UsedMemberBytes = &m.timers, env.Rand, m.env.MemberBytes
+	m.consumers.Rand, m.consumers.UsedMemberBytes = env.Rand, m.env.MemberBytes
+	m.consumers.Catalog, m.consumers.WasRestored = m.env.Catalog, m.env.WasRestored
+	m.consumers.OffsetWaits = func(id, topic string, topicID [16]byte, partition int32) bool {
+		return m.env.AreBrokersSilent() || m.withholds(m.dir.Find(id), topic, topicID, partition)
+	}
 	m.noMembers = &noMembers{classicMembers{classic.New("", time.Time{}), &m.step}}
-	m.ShareMemberLimit(m.MemberBytes)
-	m.ReportChanges(func(string, bool) {})
-	m.ShareCatalog(func() *Catalog { return nil })
-	m.ShareSilence(func() bool { return false })
-	m.ShareRestored(func() bool { return false })
-	m.ShareSessionGrace(func() time.Duration { return 0 })
-	m.ShareTopicIDs(func(string) (unknown [16]byte) { return unknown })
-	m.ShareShortage(func() bool { return false }, func() bool { return false })
-	m.ShareCalendar(func(end time.Time, _ time.Duration) time.Duration { return end.Sub(m.now) })
 	m.setConfig(cfg)
 	return m
 }
@@ -114,7 +99,7 @@ func (m *Machine) Touches(req Request) (string, bool) { return req.Entity() }
 // Handle implements machine.Machine.
 func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) {
 	m.begin(now, out)
-	in.Req, m.sender = splitSender(in.Req)
+	in.Req, m.history.sender = splitSender(in.Req)
 	id, one := in.Req.Entity()
 	if !one {
 		out.Reply(in.Token, m.handleAll(in.Req, out))
@@ -146,7 +131,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 		return
 	case setaside.Remove, setaside.PutBack, setaside.Expire:
 		op.run(in.Req)
-		m.remember(e, in.Req, out)
+		m.history.remember(e, in.Req, out)
 		return
 	}
 	if e.quarantined {
@@ -156,7 +141,7 @@ func (m *Machine) Handle(now time.Time, in machine.Input[Request], out *output) 
 	}
 	op.run(in.Req)
 	m.end(e, out)
-	m.remember(e, in.Req, out)
+	m.history.remember(e, in.Req, out)
 }
 
 // handleAll handles a request about all groups of the shard.

@@ -136,7 +136,7 @@ type served struct {
 
 func serve() *served {
 	h := newHarness(func(f string, a ...any) { panic(fmt.Sprintf(f, a...)) })
-	return &served{m: New(h.cfg, &h.rand), now: epoch}
+	return &served{m: New(h.cfg, Env{Rand: &h.rand}), now: epoch}
 }
 
 func (s *served) do(req Request) Response {

@@ -65,7 +65,7 @@ func (m *Machine) revive(e *entry) {
 	if e.members != nil || e.quarantined || !e.Stored {
 		return
 	}
-	m.setSessionGrace(m.sessionGrace())
+	m.setSessionGrace(m.env.SessionGrace())
 	defer m.setSessionGrace(0)
 	switch hard := m.hard.Group(e.id); e.kind {
 	case kindClassic:
@@ -82,10 +82,6 @@ func (m *Machine) revive(e *entry) {
 	}
 }
 
-// ShareSessionGrace sets the function that returns how much extra time the members of a newly loaded group get for their first
-// heartbeat. Like the current time, its result is an input of the machine.
-func (m *Machine) ShareSessionGrace(grace func() time.Duration) { m.sessionGrace = grace }
-
 func (m *Machine) setSessionGrace(grace time.Duration) {
 	grace = grace.Truncate(time.Millisecond)
 	m.step.SessionGrace, m.consumers.SessionGrace = grace, grace
@@ -96,12 +92,6 @@ type Refusal = kind.Refusal
 
 // MemberBytes returns how many bytes of memory the members of the machine's groups take. It must not be called during a step.
 func (m *Machine) MemberBytes() int { return m.memberBytes }
-
-// ShareMemberLimit makes several machines share the limit Config.MaxMemberBytes. The function total returns the sum of their
-// MemberBytes. Like the current time, that sum is an input of the machine.
-func (m *Machine) ShareMemberLimit(total func() int) {
-	m.step.UsedMemberBytes, m.consumers.UsedMemberBytes = total, total
-}
 
 // countMembers updates MemberBytes after the members of a group may have changed.
 func (m *Machine) countMembers(e *entry) {

@@ -81,7 +81,7 @@ func (o *operation) drains(req Request) bool {
 
 func (m *Machine) drainHeartbeat(e *entry, r Heartbeat, _ *output) *kmsg.HeartbeatResponse {
 	resp := e.members.Heartbeat(r)
-	if resp.ErrorCode == none && !m.isBlocked() { // while the disk is full, do not tell the member to join again, because its JoinGroup would be refused
+	if resp.ErrorCode == none && !m.env.IsDiskBlocked() { // while the disk is full, do not tell the member to join again, because its JoinGroup would be refused
 		resp.ErrorCode = rebalanceInProgress
 	}
 	return resp
@@ -155,7 +155,7 @@ func (m *Machine) drainConsumer(e *entry, req ConsumerHeartbeat, out *output) *C
 	if e.consumer() == nil || r.Check(&m.cfg.Consumer) != nil {
 		return m.consumerHeartbeat(e, req, out) // the ordinary handler returns the right error for this request
 	}
-	r.IsReadOnly = m.isBlocked()
+	r.IsReadOnly = m.env.IsDiskBlocked()
 	reply, failure := e.consumer().Drain(r)
 	if failure != nil {
 		return failure.Reply()

@@ -59,7 +59,7 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 	case r.Records.Quarantined() || theirs.kind == kindClassic && r.Records.OtherCount() > 0:
 		taken.Obstacle = "the broker has written records that this release of kcoord cannot read"
 	case theirs.kind == kindClassic:
-		taken.Obstacle = m.classicObstacle(r.Records.Classic())
+		taken.Obstacle = m.cfg.classicObstacle(r.Records.Classic())
 	}
 	if taken.Obstacle != "" {
 		return taken
@@ -70,7 +70,7 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 		g = &classicMembers{classic.Load(&m.step, e.id, r.Records.Classic()), &m.step}
 	} else {
 		c := &consumerMembers{consumer.Load(&m.consumers, r.Records), m}
-		g, taken.Obstacle = c, c.Obstacle(m.checkSession)
+		g, taken.Obstacle = c, c.Obstacle(m.cfg.checkSession)
 	}
 	taken.Observed = g.Observe()
 	taken.Type = kindNames[theirs.kind]
@@ -78,7 +78,7 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 		taken.Obstacle = "its members do not fit in memory: raise group.members.max.bytes"
 	}
 	if taken.Obstacle == "" {
-		taken.Obstacle = m.sizeObstacle(r.Records)
+		taken.Obstacle = m.cfg.sizeObstacle(r.Records)
 	}
 	if taken.Obstacle == "" && m.wouldExpire(g, r.Records) {
 		taken.Obstacle = "kcoord would delete its oldest offsets: raise offsets.retention.minutes to the broker's value"
@@ -94,15 +94,15 @@ func (m *Machine) take(e *entry, r Take, out *output) Taken {
 
 // classicObstacle returns why kcoord cannot take over the members in a broker's record of a classic group, or "". written may be
 // nil.
-func (m *Machine) classicObstacle(written *state.Classic) string {
+func (c *Config) classicObstacle(written *state.Classic) string {
 	if written == nil {
 		return ""
 	}
-	if len(written.Members) > m.cfg.MaxSize {
+	if len(written.Members) > c.MaxSize {
 		return fmt.Sprintf("it has %d members: raise group.max.size", len(written.Members))
 	}
 	for _, mb := range written.Members {
-		if obstacle := m.checkSession(mb.ID, mb.SessionTimeout); obstacle != "" {
+		if obstacle := c.checkSession(mb.ID, mb.SessionTimeout); obstacle != "" {
 			return obstacle
 		}
 	}
@@ -111,7 +111,7 @@ func (m *Machine) classicObstacle(written *state.Classic) string {
 
 // sizeObstacle returns why the broker's records of a group are too large for kcoord, or "". Each record with members' metadata
 // must fit into a record batch, because the group's next rebalance may write it again.
-func (m *Machine) sizeObstacle(records *state.Group) string {
+func (c *Config) sizeObstacle(records *state.Group) string {
 	largest := 0
 	measure := func(r state.Record) {
 		key, value, _ := new(state.Codec).Append(nil, nil, &r)
@@ -128,20 +128,20 @@ func (m *Machine) sizeObstacle(records *state.Group) string {
 	switch {
 	case largest > maxDeletion:
 		return fmt.Sprintf("it has a record of %d bytes, and kcoord stores at most %d: leave it with the broker", largest, maxDeletion)
-	case largest > m.maxBatch():
+	case largest > c.maxBatch():
 		return fmt.Sprintf("it has a record of %d bytes, and kcoord's limit is %d: make sure that max.message.bytes of __consumer_offsets allows the record, "+
-			"and that kcoord's account has DescribeConfigs on that topic; then run kcoord config reload for each node", largest, m.maxBatch())
+			"and that kcoord's account has DescribeConfigs on that topic; then run kcoord config reload for each node", largest, c.maxBatch())
 	}
 	return ""
 }
 
 // checkSession returns why kcoord would refuse the session timeout in a member's next JoinGroup, or "" if it would accept it.
 // Most clients stop after that error.
-func (m *Machine) checkSession(member string, timeout time.Duration) string {
+func (c *Config) checkSession(member string, timeout time.Duration) string {
 	switch {
-	case timeout < m.cfg.MinSessionTimeout:
+	case timeout < c.MinSessionTimeout:
 		return fmt.Sprintf("member %q has a session timeout of %s: lower group.min.session.timeout.ms", member, timeout)
-	case timeout > m.cfg.MaxSessionTimeout:
+	case timeout > c.MaxSessionTimeout:
 		return fmt.Sprintf("member %q has a session timeout of %s: raise group.max.session.timeout.ms", member, timeout)
 	}
 	return ""

@@ -42,16 +42,16 @@ func (m *Machine) commit(e *entry, r Commit, out *output) *kmsg.OffsetCommitResp
 	for i := range r.Topics {
 		n += len(r.Topics[i].Partitions)
 	}
-	out.Grow(min(n, m.maxOffsets()))
+	out.Grow(min(n, m.cfg.maxOffsets()))
 	n = len(out.Records)
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if len(out.Records) == m.maxOffsets() {
+			if len(out.Records) == m.cfg.maxOffsets() {
 				return resp // the batch is too large, so the shard refuses the request
 			}
-			metadata, ok := m.metadataOf(t.Topic, p.Metadata)
+			metadata, ok := m.cfg.metadataOf(t.Topic, p.Metadata)
 			if !ok {
 				resp.Topics[i].Partitions[j].ErrorCode = offsetMetadataTooLarge
 				continue
@@ -99,7 +99,7 @@ func (m *Machine) mayCommit(e *entry, by kind.Committer) (code int16, unlessOwne
 func (m *Machine) ownsAll(e *entry, by kind.Committer, r Commit) bool {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			if _, ok := m.metadataOf(t.Topic, p.Metadata); ok && !e.members.Owns(by, t.Topic, t.TopicID, p.Partition) {
+			if _, ok := m.cfg.metadataOf(t.Topic, p.Metadata); ok && !e.members.Owns(by, t.Topic, t.TopicID, p.Partition) {
 				return false
 			}
 		}
@@ -133,16 +133,16 @@ func commitReply(r Commit, code int16) *kmsg.OffsetCommitResponse {
 
 // metadataOf returns the metadata of an offset. ok is false if the metadata exceeds offset.metadata.max.bytes, or if the metadata
 // or the topic's name is too long for a record.
-func (m *Machine) metadataOf(topic string, metadata *string) (s string, ok bool) {
+func (c *Config) metadataOf(topic string, metadata *string) (s string, ok bool) {
 	if metadata != nil {
 		s = *metadata
 	}
-	return s, !m.metadataTooLarge(s) && !state.TooLong(s) && !state.TooLong(topic)
+	return s, !c.metadataTooLarge(s) && !state.TooLong(s) && !state.TooLong(topic)
 }
 
 // metadataTooLarge reports whether metadata exceeds offset.metadata.max.bytes. It counts UTF-16 units, like Java.
-func (m *Machine) metadataTooLarge(s string) bool {
-	if len(s) <= m.cfg.MetadataMaxChars { // a string never has more UTF-16 units than bytes
+func (c *Config) metadataTooLarge(s string) bool {
+	if len(s) <= c.MetadataMaxChars { // a string never has more UTF-16 units than bytes
 		return false
 	}
 	units := utf8.RuneCountInString(s)
@@ -151,7 +151,7 @@ func (m *Machine) metadataTooLarge(s string) bool {
 			units++
 		}
 	}
-	return units > m.cfg.MetadataMaxChars
+	return units > c.MetadataMaxChars
 }
 
 // expiry returns when an offset expires. The argument retention is the retention time in milliseconds that the client

@@ -176,13 +176,7 @@ const (
 	wentBack // an offset was reset or deleted, so an outdated copy at the broker would skip records
 )
 
-// ReportChanges sets a function that the machine calls when a group's committed offsets or its type change. Between two Copy
-// requests for a group, the machine calls it at most twice: for the first change, and for the first reset or deletion of offsets.
-// The argument isUrgent is true for a reset or deletion. The function is called during the step, so the change may not be durable
-// yet. It must not block.
-func (m *Machine) ReportChanges(changed func(id string, isUrgent bool)) { m.changed = changed }
-
-// report passes a change of a group to the function that ReportChanges has set. It skips the changes that come from loading the
+// report passes a change of a group to Env.Changed. It skips the changes that come from loading the
 // group.
 func (m *Machine) report(e *entry, g *state.Group, c change) {
 	if g != nil && g.Resets() != e.resets {
@@ -191,10 +185,10 @@ func (m *Machine) report(e *entry, g *state.Group, c change) {
 		}
 		e.resets = g.Resets()
 	}
-	m.markUnsampled(e)
+	m.history.markUnsampled(e)
 	if c > e.reported && e.InMemory {
 		e.reported = c
-		m.changed(e.id, c == wentBack)
+		m.env.Changed(e.id, c == wentBack)
 	}
 }
 

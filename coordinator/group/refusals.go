@@ -120,7 +120,7 @@ func (m *Machine) repeatsOffsets(e *entry, r Commit) bool {
 	g := m.hard.Group(e.id)
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			if metadata, _ := m.metadataOf(t.Topic, p.Metadata); !g.HasValue(t.Topic, p.Partition, p.Offset, metadata) {
+			if metadata, _ := m.cfg.metadataOf(t.Topic, p.Metadata); !g.HasValue(t.Topic, p.Partition, p.Offset, metadata) {
 				return false
 			}
 		}
@@ -215,7 +215,7 @@ func (m *Machine) endRefusals(e *entry, r EndRefusals, out *output) (isEnded boo
 	}
 	e.dropRefused(out)
 	if m.cfg.History && r.IsUnmoved {
-		m.writeEvent(e.id, history.Event{Kind: history.Reset, By: r.By, Detail: history.Cured.Phrase()}, m.journal.Add, out)
+		m.history.writeEvent(e.id, history.Event{Kind: history.Reset, By: r.By, Detail: history.Cured.Phrase()}, m.history.journal.Add, out)
 	}
 	return true
 }

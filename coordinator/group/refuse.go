@@ -16,10 +16,10 @@ import (
 const maxDeletion = 64 << 20
 
 // maxBatch returns the limit for the records of a client's request, in bytes. It is never below Kafka's default.
-func (m *Machine) maxBatch() int { return min(max(m.cfg.MaxBatchBytes, machine.MaxBatch), maxDeletion) }
+func (c *Config) maxBatch() int { return min(max(c.MaxBatchBytes, machine.MaxBatch), maxDeletion) }
 
 // maxOffsets returns an upper bound for the number of offsets that fit in a batch.
-func (m *Machine) maxOffsets() int { return m.maxBatch() / 32 }
+func (c *Config) maxOffsets() int { return c.maxBatch() / 32 }
 
 // Limit implements machine.Machine.
 func (m *Machine) Limit(req Request) int {
@@ -34,7 +34,7 @@ func (m *Machine) Limit(req Request) int {
 	case machine.Rewrite, Marker, Check, ownership.Request, history.Put, setaside.Remove, setaside.PutBack, setaside.Expire:
 		return math.MaxInt // these requests only change what is already stored, so their size is not limited
 	}
-	return m.maxBatch()
+	return m.cfg.maxBatch()
 }
 
 // Refuse implements machine.Machine. Clients get UNKNOWN_SERVER_ERROR, as from Kafka.

@@ -61,5 +61,5 @@ func (m *Machine) rememberDowngrade(e *entry, out *output) {
 	for _, member := range observed.Consumer.Members {
 		r.Turnover = r.Turnover.Leave(member.MemberID, "was removed by a forced downgrade")
 	}
-	m.writeEvent(e.id, rebalanced(r), m.journal.Add, out)
+	m.history.writeEvent(e.id, rebalanced(r), m.history.journal.Add, out)
 }

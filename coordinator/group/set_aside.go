@@ -54,7 +54,7 @@ func (m *Machine) isHidden(e *entry, topic string) bool {
 		return false
 	}
 	_, exists := m.consumers.Catalog().ByName(topic)
-	return !exists && e.own.Record(setaside.Topic{Name: topic, ID: m.topicID(topic)}.Label()) != nil
+	return !exists && e.own.Record(setaside.Topic{Name: topic, ID: m.env.TopicID(topic)}.Label()) != nil
 }
 
 // putBack commits the offsets that were set aside for topics that have now returned. Their retention time starts again, because
@@ -123,7 +123,7 @@ func (m *Machine) expireSetAside(e *entry, _ setaside.Expire, out *output) setas
 		case m.mayBeRead(e, t.Name):
 			rec.Since = m.now.UnixMilli()
 			e.writeSetAside(t, rec.Encode(), out)
-		case expires <= m.now.UnixMilli() && m.until(time.UnixMilli(expires), m.cfg.Retention) <= 0:
+		case expires <= m.now.UnixMilli() && m.env.Until(time.UnixMilli(expires), m.cfg.Retention) <= 0:
 			e.writeSetAside(t, nil, out)
 		}
 	}
@@ -135,7 +135,7 @@ func (m *Machine) mayBeRead(e *entry, topic string) bool {
 	if e.members == nil || e.members.Empty() {
 		return false
 	}
-	_, isPaused := m.expiresAt(e, state.Offset{})
+	_, isPaused := m.cfg.expiresAt(e, state.Offset{})
 	return isPaused || isSubscribed(e.members, topic)
 }
 

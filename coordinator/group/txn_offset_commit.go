@@ -91,7 +91,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 	if code == none && r.ProducerID < 0 {
 		return resp
 	}
-	m.rememberTxnCommit(r, code, legacy, out)
+	m.history.rememberTxnCommit(r, code, legacy, out)
 	if code != none {
 		resp.TxnOffsetCommitResponse = TxnCommitReply(r.TxnOffsetCommitRequest, code)
 		return resp
@@ -102,10 +102,10 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 		t := &r.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if len(out.Records) == m.maxOffsets() {
+			if len(out.Records) == m.cfg.maxOffsets() {
 				return resp // the batch is too large, so the shard refuses the request
 			}
-			metadata, ok := m.metadataOf(t.Topic, p.Metadata)
+			metadata, ok := m.cfg.metadataOf(t.Topic, p.Metadata)
 			if !ok {
 				resp.Topics[i].Partitions[j].ErrorCode = offsetMetadataTooLarge
 				continue
@@ -115,7 +115,7 @@ func (m *Machine) txnCommit(e *entry, r TxnCommit, out *output) TxnCommitted {
 			}})
 		}
 	}
-	m.followTxnCommit(e, r, out.Records[n:])
+	m.history.followTxnCommit(e, r, out.Records[n:])
 	m.noteAccepted(e, out.Records[n:])
 	if n = len(out.Records) - n; n > 0 {
 		m.counts.OffsetCommits += int64(n)
@@ -179,7 +179,7 @@ func (m *Machine) checkTxnCommit(e *entry, r TxnCommit) int16 {
 func (m *Machine) ownsAllInTxn(e *entry, by kind.Committer, r TxnCommit) bool {
 	for _, t := range r.Topics {
 		for _, p := range t.Partitions {
-			if _, ok := m.metadataOf(t.Topic, p.Metadata); ok && !e.members.Owns(by, t.Topic, t.TopicID, p.Partition) {
+			if _, ok := m.cfg.metadataOf(t.Topic, p.Metadata); ok && !e.members.Owns(by, t.Topic, t.TopicID, p.Partition) {
 				return false
 			}
 		}

@@ -41,7 +41,7 @@ func (m *Machine) marker(r Marker, out *output) Marked {
 	out.Record(state.Record{
 		Kind: state.KindMarker, Txn: storage.Txn{Producer: r.Producer, Epoch: r.Epoch, Kind: kind}, CoordinatorEpoch: r.CoordinatorEpoch,
 	})
-	m.rememberMarker(r, out)
+	m.history.rememberMarker(r, out)
 	return Marked{none}
 }
 

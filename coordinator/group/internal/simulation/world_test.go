@@ -104,9 +104,7 @@ func newWorld(t *rapid.T, classic ...bool) *world {
 	w.Harness = shardtest.New(shardtest.Options[group.Request, state.Record, group.Response, group.Effect]{
 		Index: state.Index, Codec: &state.Codec{},
 		New: func() machine.Machine[group.Request, state.Record, group.Response, group.Effect] {
-			m := group.New(w.config, w.random)
-			m.ShareCatalog(func() *group.Catalog { return w.catalog })
-			return m
+			return group.New(w.config, group.Env{Rand: w.random, Catalog: func() *group.Catalog { return w.catalog }})
 		},
 	})
 	w.Show = func(group.Response) string { return "" }
