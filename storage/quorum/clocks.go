@@ -14,7 +14,8 @@ const (
 )
 
 // clockOf returns how far a member's clock is ahead of the leader's.
-func (r *Replica) clockOf(l *leadership, id uint64) (offset time.Duration, isKnown bool) {
+func (l *leadership) clockOf(id uint64) (offset time.Duration, isKnown bool) {
+	r := l.replica
 	if f := l.followers[id]; f != nil && f.hasClock && r.isRecent(f.heardAt, r.o.FetchTimeout) {
 		return f.clockOffset, true
 	}
@@ -33,11 +34,11 @@ func (r *Replica) isMajority(meets func(id uint64) bool) bool {
 
 // hasWrongClock reports whether a member's clock is far ahead of the clocks of a majority of the voters, or far behind them. A
 // voter whose clock is unknown does not count towards that majority. So the median of the known clocks is never judged wrong.
-func (r *Replica) hasWrongClock(l *leadership, id uint64) bool {
-	own, isKnown := r.clockOf(l, id)
+func (l *leadership) hasWrongClock(id uint64) bool {
+	own, isKnown := l.clockOf(id)
 	differs := func(sign time.Duration) bool {
-		return r.isMajority(func(voter uint64) bool {
-			other, isKnown := r.clockOf(l, voter)
+		return l.replica.isMajority(func(voter uint64) bool {
+			other, isKnown := l.clockOf(voter)
 			return isKnown && sign*(other-own) > maxClockError
 		})
 	}
@@ -45,15 +46,16 @@ func (r *Replica) hasWrongClock(l *leadership, id uint64) bool {
 }
 
 // checkClock returns an error if a member's clock keeps it from leading.
-func (r *Replica) checkClock(l *leadership, id uint64) error {
-	if !r.hasWrongClock(l, id) {
+func (l *leadership) checkClock(id uint64) error {
+	if !l.hasWrongClock(id) {
 		return nil
 	}
-	return fmt.Errorf("%w: the clock of node %d differs from the majority's by more than %s: synchronize it first", ErrInvalid, r.members.Members[id].Node, maxClockError)
+	return fmt.Errorf("%w: the clock of node %d differs from the majority's by more than %s: synchronize it first", ErrInvalid, l.replica.members.Members[id].Node, maxClockError)
 }
 
 // isClockConfirmed reports whether a majority has answered a heartbeat, and has not contradicted the leader's clock.
-func (r *Replica) isClockConfirmed(l *leadership) bool {
+func (l *leadership) isClockConfirmed() bool {
+	r := l.replica
 	return r.isMajority(func(id uint64) bool {
 		f := l.followers[id]
 		return id == r.id || (f.leaseUntil != 0 && f.clockOffset.Abs() <= maxClockError)
@@ -62,18 +64,21 @@ func (r *Replica) isClockConfirmed(l *leadership) bool {
 
 // judgeOwnClock decides whether this leader's own clock is wrong. Until enough voters have answered, it keeps the verdict that
 // the previous leader reached about this node's clock.
-func (r *Replica) judgeOwnClock(l *leadership) {
-	if r.hasWrongClock(l, r.id) {
+func (l *leadership) judgeOwnClock() {
+	r := l.replica
+	if l.hasWrongClock(r.id) {
 		r.election.hasWrongClock = true
-	} else if r.isClockConfirmed(l) {
+	} else if l.isClockConfirmed() {
 		r.election.hasWrongClock = false
 	}
 }
 
 // awaitClock makes a new leader wait for a majority to confirm its clock before it serves, so that it can hand over if the clock
-// is wrong. A leader whose clock is ahead would abort all open transactions as timed out. awaitClock unlocks r.mu while it waits.
-func (r *Replica) awaitClock(l *leadership) {
+// is wrong. A leader whose clock is ahead would abort all open transactions as timed out. awaitClock unlocks Replica.mu while it
+// waits.
+func (l *leadership) awaitClock() {
+	r := l.replica
 	ctx, cancel := context.WithTimeout(r.ctx, clockPatience)
 	defer cancel()
-	_ = r.await(ctx, func() bool { return r.leading != l || r.isClockConfirmed(l) }) // after a timeout, a leader with a doubtful clock is better than none
+	_ = r.await(ctx, func() bool { return r.leading != l || l.isClockConfirmed() }) // after a timeout, a leader with a doubtful clock is better than none
 }

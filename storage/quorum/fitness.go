@@ -115,22 +115,24 @@ func (d *defect) onlyIf(applies bool) *defect {
 	return nil
 }
 
-func (r *Replica) ownFitness(l *leadership) fitness {
+func (l *leadership) ownFitness() fitness {
+	r := l.replica
 	return fitness{
-		Reach: r.reach[r.self.Node], isFull: r.lacksSpace(l, r.o.Space.Usage().Level), isStalled: r.isStalled(),
+		Reach: r.reach[r.self.Node], isFull: l.lacksSpace(r.o.Space.Usage().Level), isStalled: r.isStalled(),
 		hasWrongClock: r.election.hasWrongClock, writeTime: r.writeTime(),
 	}
 }
 
 // fitnessOf returns how well a follower would lead. A follower whose disk has stalled counts as stalled until several later
 // writes have been faster.
-func (r *Replica) fitnessOf(l *leadership, id uint64) fitness {
+func (l *leadership) fitnessOf(id uint64) fitness {
+	r := l.replica
 	f := l.followers[id]
-	offset, _ := r.clockOf(l, id)
+	offset, _ := l.clockOf(id)
 	sharesWrongClock := r.election.hasWrongClock && offset.Abs() <= maxClockError
 	return fitness{
-		Reach: r.reach[r.members.Members[id].Node], isFull: r.lacksSpace(l, f.space), isStalled: f.writeTime > r.o.StallTimeout,
-		hasWrongClock: sharesWrongClock || r.hasWrongClock(l, id), writeTime: f.writeTime,
+		Reach: r.reach[r.members.Members[id].Node], isFull: l.lacksSpace(f.space), isStalled: f.writeTime > r.o.StallTimeout,
+		hasWrongClock: sharesWrongClock || l.hasWrongClock(id), writeTime: f.writeTime,
 	}
 }
 
@@ -144,21 +146,23 @@ func (r *Replica) checkFound(node int32) error {
 }
 
 // canTakeOver reports whether another member could lead at all, once it has the whole log.
-func (r *Replica) canTakeOver(l *leadership, id uint64) bool {
+func (l *leadership) canTakeOver(id uint64) bool {
+	r := l.replica
 	f := l.followers[id]
-	return f != nil && r.members.isVoter(id) && f.flags&flagsUnreliable == 0 && !r.lacksSpace(l, f.space) &&
+	return f != nil && r.members.isVoter(id) && f.flags&flagsUnreliable == 0 && !l.lacksSpace(f.space) &&
 		r.isRecent(max(f.trackedAt, f.heardAt), r.o.FetchTimeout)
 }
 
 // isFittest reports whether a follower is the best choice for the next leader. The result is false if another voter is fitter and
 // keeps up with the log. It is also false if another voter lags, but is fitter because the follower's wall clock is wrong.
-func (r *Replica) isFittest(l *leadership, id uint64) bool {
-	own := r.fitnessOf(l, id)
+func (l *leadership) isFittest(id uint64) bool {
+	r := l.replica
+	own := l.fitnessOf(id)
 	return !slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
-		if rival == id || !r.canTakeOver(l, rival) {
+		if rival == id || !l.canTakeOver(rival) {
 			return false
 		}
-		d := own.defectBeside(r.fitnessOf(l, rival))
+		d := own.defectBeside(l.fitnessOf(rival))
 		return d == wrongClock || (d != nil && r.keepsUp(l.followers[rival]))
 	})
 }
@@ -178,9 +182,10 @@ type advantage struct {
 
 // compareWith compares a follower's fitness to lead with the leader's own, and updates the follower's field advantage. Call it
 // when the follower has answered.
-func (r *Replica) compareWith(l *leadership, id uint64) {
+func (l *leadership) compareWith(id uint64) {
+	r := l.replica
 	a, now := &l.followers[id].advantage, r.now()
-	own, other := r.ownFitness(l), r.fitnessOf(l, id)
+	own, other := l.ownFitness(), l.fitnessOf(id)
 	if !own.HasBroker && !other.HasBroker {
 		a.outageAt = now
 	}
@@ -191,7 +196,7 @@ func (r *Replica) compareWith(l *leadership, id uint64) {
 		a.defect, a.since = d, now
 	}
 	a.comparedAt = now
-	if a.defect != nil && r.canTakeOver(l, id) {
+	if a.defect != nil && l.canTakeOver(id) {
 		l.unfitAt[a.defect.index] = now
 	}
 }
@@ -205,18 +210,19 @@ func (r *Replica) hasLasted(a advantage) bool {
 
 // yieldIfFitter hands the leadership to a follower that has been better suited to lead for long enough. Call it right after the
 // follower has answered. The follower needs the whole log to take over, and under load it has the whole log only at that moment.
-func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
+func (l *leadership) yieldIfFitter(id uint64) {
+	r := l.replica
 	f := l.followers[id]
-	r.compareWith(l, id)
-	if !r.hasLasted(f.advantage) || l.isHandingOver || l.yieldsFor != nil || !r.canTakeOver(l, id) || !r.isFittest(l, id) {
+	l.compareWith(id)
+	if !r.hasLasted(f.advantage) || l.isHandingOver || l.yieldsFor != nil || !l.canTakeOver(id) || !l.isFittest(id) {
 		return
 	}
 	d := f.advantage.defect
-	if r.isPaused(l, d) {
+	if l.isPaused(d) {
 		r.warn("this node keeps the leadership for now, because the latest handovers have not helped", errors.New(d.reason))
 		return
 	}
-	if r.hasUntriedRival(l, id, d) {
+	if l.hasUntriedRival(id, d) {
 		return
 	}
 	isOrderly := d.mayFinishWrites && r.writeTime() <= r.o.RequestTimeout/slowFactor
@@ -224,7 +230,7 @@ func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
 	case isOrderly && l.isReady && r.keepsUp(f):
 		l.yieldsFor = d
 		node := r.members.Members[id].Node
-		r.running.Go(func() { r.yieldInOrder(l, f, node, d) })
+		r.running.Go(func() { l.yieldInOrder(f, node, d) })
 	case !isOrderly && f.match == r.log.last:
 		l.yieldsFor = d
 		r.handOver(id, d.reason)
@@ -234,7 +240,8 @@ func (r *Replica) yieldIfFitter(l *leadership, id uint64) {
 	r.warn("another node is fitter to lead than this one", errors.New(d.reason))
 }
 
-func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defect) {
+func (l *leadership) yieldInOrder(to *follower, node int32, d *defect) {
+	r := l.replica
 	r.mu.Lock()
 	defer r.unlock()
 	if err := r.transfer(r.ctx, l, node, d.reason); err != nil {
@@ -246,20 +253,21 @@ func (r *Replica) yieldInOrder(l *leadership, to *follower, node int32, d *defec
 // remeasureDisks writes an empty entry, so that the nodes measure the speed of their disks again. It does so if the decision
 // about a handover depends on these measurements. Without the entry, the measurements would never be updated in an idle quorum,
 // or while all requests wait for a stalled leader.
-func (r *Replica) remeasureDisks(l *leadership) {
+func (l *leadership) remeasureDisks() {
+	r := l.replica
 	isWriting := !r.appends.isIdle() && !r.isStalled()
 	if isWriting || l.isHandingOver || !r.members.isVoter(r.id) {
 		return
 	}
-	own := r.ownFitness(l)
+	own := l.ownFitness()
 	for id, f := range l.followers {
-		recovered := r.fitnessOf(l, id)
+		recovered := l.fitnessOf(id)
 		wasStalled := recovered.isStalled
 		recovered.isStalled = false
 		d := own.defectBeside(recovered)
 		mayBeFitter := d != nil || own.isStalled
-		dependsOnDisks := (d == slowDisk && !r.isPaused(l, d)) || (mayBeFitter && wasStalled)
-		if dependsOnDisks && f.match == r.log.last && r.canTakeOver(l, id) {
+		dependsOnDisks := (d == slowDisk && !l.isPaused(d)) || (mayBeFitter && wasStalled)
+		if dependsOnDisks && f.match == r.log.last && l.canTakeOver(id) {
 			_ = r.raft.Propose(nil)
 			return
 		}

@@ -27,7 +27,7 @@ func (r *Replica) Transfer(ctx context.Context, node int32) error {
 		if !ok {
 			return fmt.Errorf("%w: node %d is not a voter", ErrVoterNotFound, node)
 		}
-		if err := cmp.Or(r.checkClock(l, id), r.checkFound(node)); err != nil {
+		if err := cmp.Or(l.checkClock(id), r.checkFound(node)); err != nil {
 			return err
 		}
 	}
@@ -106,10 +106,10 @@ func (r *Replica) releaseProposals(l *leadership) {
 // even if it must catch up first.
 func (r *Replica) successor(l *leadership, node int32) (to uint64, isPossible bool) {
 	for _, id := range r.members.Voters {
-		if !r.canTakeOver(l, id) {
+		if !l.canTakeOver(id) {
 			continue
 		}
-		if isWanted := r.members.Members[id].Node == node || (node == anyNode && r.isFittest(l, id)); !isWanted {
+		if isWanted := r.members.Members[id].Node == node || (node == anyNode && l.isFittest(id)); !isWanted {
 			continue
 		}
 		f := l.followers[id]

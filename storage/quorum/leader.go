@@ -16,6 +16,7 @@ import (
 
 // leadership is the state of one term in which this node leads.
 type leadership struct {
+	replica   *Replica
 	term      uint64
 	electedAt instant
 	// first is the index of the term's first entry. isReady means that this entry has been applied.
@@ -70,7 +71,7 @@ func (r *Replica) beginLeadership() {
 		r.setRecovering(false)
 	}
 	r.leading = &leadership{
-		term: r.term, first: r.log.last, ended: make(chan struct{}), electedAt: r.now(), rosterAt: r.now(),
+		replica: r, term: r.term, first: r.log.last, ended: make(chan struct{}), electedAt: r.now(), rosterAt: r.now(),
 		followers: map[uint64]*follower{}, registrations: map[uint64]Member{},
 	}
 	r.trackMembers(r.leading)
@@ -143,7 +144,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 		if f.hasClock {
 			f.clockOffset = r.clockOffset(n)
 		}
-		r.judgeOwnClock(l)
+		l.judgeOwnClock()
 		if n.flags&flagLacksMatch != 0 {
 			r.resetProgress()
 			return
@@ -157,7 +158,7 @@ func (r *Replica) receiveFromFollower(m *pb.Message, n *note) {
 	}
 	f.checkCaughtUp(r.log.committed)
 	if mayBeFitter := m.GetType() == pb.MsgHeartbeatResp || f.advantage.defect != nil; mayBeFitter && r.leading == l {
-		r.yieldIfFitter(l, m.GetFrom())
+		l.yieldIfFitter(m.GetFrom())
 	}
 }
 
@@ -185,10 +186,10 @@ func (r *Replica) cut(l *leadership) uint64 {
 }
 
 func (r *Replica) tickLeader(l *leadership) {
-	r.o.Space.SetQuorum(r.majoritySpace(l))
-	r.forgetCalmDefects(l)
+	r.o.Space.SetQuorum(l.majoritySpace())
+	l.forgetCalmDefects()
 	r.raft.Tick()
-	r.remeasureDisks(l)
+	l.remeasureDisks()
 	r.advance()
 	r.maintainMembers(l)
 }
@@ -221,7 +222,7 @@ func (r *Replica) leadLoop() {
 		r.mu.Lock()
 		l := r.leading
 		if l != nil {
-			r.awaitClock(l)
+			l.awaitClock()
 		}
 		if l != nil && l == r.leading && l.isReady {
 			r.isServing = true

@@ -21,7 +21,7 @@ func (r *Replica) rollCall(ctx context.Context, l *leadership, ids []uint64) (mi
 			return r.log.durable() >= entry
 		}
 		f := l.followers[id]
-		return f != nil && f.match >= entry && f.flags&flagsUnreliable == 0 && !r.lacksSpace(l, f.space)
+		return f != nil && f.match >= entry && f.flags&flagsUnreliable == 0 && !l.lacksSpace(f.space)
 	}
 	err = r.await(ctx, func() bool {
 		missing = slices.DeleteFunc(slices.Clone(ids), isPresent)

@@ -105,7 +105,7 @@ func (r *Replica) noteFor(m *pb.Message) note {
 		n.stamp, n.committed, n.last, n.streak = uint64(r.now()), r.log.committed, r.log.last, r.election.streak
 		if l := r.leading; l != nil && l.followers[m.GetTo()] != nil {
 			n.cut, n.match = r.cut(l), l.followers[m.GetTo()].match
-			if r.hasWrongClock(l, m.GetTo()) {
+			if l.hasWrongClock(m.GetTo()) {
 				n.flags |= flagWrongClock
 			}
 			n.matchTerm = l.term

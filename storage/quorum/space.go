@@ -5,7 +5,8 @@ import "github.com/kcoord/kcoord/internal/diskspace"
 // majoritySpace returns the lowest level of disk usage such that a majority of the voters is at or below it. A voter that does
 // not answer counts as having the same level as the fullest voter that does. So a silent voter never lowers the result, and never
 // raises it above the fullest known disk.
-func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
+func (l *leadership) majoritySpace() diskspace.Level {
+	r := l.replica
 	var fullest diskspace.Level
 	needed := -r.members.majority(func(id uint64) instant {
 		level := r.o.Space.Usage().Level
@@ -26,8 +27,8 @@ func (r *Replica) majoritySpace(l *leadership) diskspace.Level {
 
 // lacksSpace reports whether a node's disk is full although a majority of the voters has free space. The quorum must not depend
 // on such a node, for example as its leader.
-func (r *Replica) lacksSpace(l *leadership, space diskspace.Level) bool {
-	return space >= diskspace.Full && r.majoritySpace(l) < diskspace.Full
+func (l *leadership) lacksSpace(space diskspace.Level) bool {
+	return space >= diskspace.Full && l.majoritySpace() < diskspace.Full
 }
 
 // hasRoomForEntries reports whether this follower has the disk space to store new entries. The follower keeps most of its

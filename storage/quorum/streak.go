@@ -45,7 +45,8 @@ func (r *Replica) setStreak(s streak) {
 // forgetCalmDefects resets the count of handovers for each defect (a reason to prefer another leader) that has been absent for
 // calmTime. A high count pauses the handovers for its defect. If the counts were only reset together, one lasting defect would
 // keep them all high. The leader could then not hand over for a later, more serious defect.
-func (r *Replica) forgetCalmDefects(l *leadership) {
+func (l *leadership) forgetCalmDefects() {
+	r := l.replica
 	for index, unfitAt := range l.unfitAt {
 		if r.now()-max(l.electedAt, unfitAt) > calmTime {
 			r.setStreak(r.election.streak &^ (maxCount << (countBits * index)))
@@ -56,20 +57,22 @@ func (r *Replica) forgetCalmDefects(l *leadership) {
 // isPaused reports whether handovers for a defect (a reason to prefer another leader) are paused, because too many recent ones
 // have not helped. This node then remains the leader in spite of the defect. The pause ends if one of this node's disk writes
 // hangs, because the node can then serve no client.
-func (r *Replica) isPaused(l *leadership, d *defect) bool {
+func (l *leadership) isPaused(d *defect) bool {
+	r := l.replica
 	further := r.election.streak.count(d) - min(len(r.members.Voters), maxCount-maxDoublings)
 	return further >= 0 && r.busyTime() <= calmTime && r.now()-l.electedAt < firstPause<<min(further, maxDoublings)
 }
 
 // hasUntriedRival reports whether the leader should skip the given follower when it chooses a successor. The result is true if
 // this follower has recently led and handed over, while an equally fit follower has not done so.
-func (r *Replica) hasUntriedRival(l *leadership, id uint64, d *defect) bool {
+func (l *leadership) hasUntriedRival(id uint64, d *defect) bool {
+	r := l.replica
 	if r.election.streak.count(d) == 0 || l.followers[id].flags&flagHasYielded == 0 {
 		return false
 	}
 	return slices.ContainsFunc(r.members.Voters, func(rival uint64) bool {
 		f := l.followers[rival]
-		return r.canTakeOver(l, rival) && f.flags&flagHasYielded == 0 && r.keepsUp(f) &&
-			r.ownFitness(l).defectBeside(r.fitnessOf(l, rival)) == d && r.isFittest(l, rival)
+		return l.canTakeOver(rival) && f.flags&flagHasYielded == 0 && r.keepsUp(f) &&
+			l.ownFitness().defectBeside(l.fitnessOf(rival)) == d && l.isFittest(rival)
 	})
 }
