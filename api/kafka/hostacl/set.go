@@ -81,18 +81,28 @@ func Read(b access.Broker, versions *kmsg.ApiVersionsResponse) (*Set, error) {
 	if last < 1 {
 		return &Set{}, nil
 	}
+	resources, err := List(b, min(last, 3), kmsg.ACLResourceTypeAny)
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return nil, err
+	}
+	return newSet(resources, matchesRanges(versions)), nil
+}
+
+// List returns the ACLs of all resources of one type. It needs version 1 or later of DescribeAcls. If the broker has no
+// authorizer, the error wraps kerr.SecurityDisabled.
+func List(b access.Broker, version int16, of kmsg.ACLResourceType) ([]kmsg.DescribeACLsResponseResource, error) {
 	answer, err := b.Ask(&kmsg.DescribeACLsRequest{
-		Version: min(last, 3), ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Version: version, ResourceType: of, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	})
 	if err != nil {
 		return nil, err
 	}
 	resp := answer.(*kmsg.DescribeACLsResponse)
-	if resp.ErrorCode != 0 && resp.ErrorCode != kerr.SecurityDisabled.Code {
+	if resp.ErrorCode != 0 {
 		return nil, fmt.Errorf("%w: %w", ErrHidden, kerr.ErrorForCode(resp.ErrorCode))
 	}
-	return newSet(resp.Resources, matchesRanges(versions)), nil
+	return resp.Resources, nil
 }
 
 // matchesRanges reports whether a broker understands hosts such as 10.0.0.0/8, as Kafka does since 4.4 (KIP-1276).

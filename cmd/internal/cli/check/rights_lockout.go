@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
+	"github.com/kcoord/kcoord/api/kafka/hostacl"
 )
 
 const allowEveryone = "allow.everyone.if.no.acl.found"
@@ -77,14 +77,8 @@ func mayAllowEveryone(b access.Broker, brokers []kmsg.MetadataResponseBroker) bo
 
 // hasACLs reports whether any ACL applies to a resource.
 func hasACLs(b access.Broker, kind kmsg.ACLResourceType, name string) (bool, error) {
-	answer, err := b.Ask(&kmsg.DescribeACLsRequest{
-		Version: 1, ResourceType: kind, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	})
-	if err != nil {
-		return false, err
-	}
-	resp := answer.(*kmsg.DescribeACLsResponse)
-	return slices.ContainsFunc(resp.Resources, func(r kmsg.DescribeACLsResponseResource) bool { return isWildcard(r) || r.ResourceName == name }),
-		kerr.ErrorForCode(resp.ErrorCode)
+	acls, err := hostacl.List(b, 1, kind)
+	return slices.ContainsFunc(acls, func(r kmsg.DescribeACLsResponseResource) bool {
+		return isWildcard(r) || r.ResourceName == name && r.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral
+	}), err
 }
