@@ -44,13 +44,18 @@ func parseMaxIdle(c *Config, s string) error {
 
 var hostPattern = regexp.MustCompile(`^[\w%.:-]+$`)
 
-// parseOverrides splits each entry at its last colon, so an IPv6 address needs no brackets.
+// SplitOverride splits an entry of max.connections.per.ip.overrides at its last colon, so an IPv6 address needs no brackets. The
+// host is empty if the entry has no colon.
+func SplitOverride(entry string) (host, limit string) {
+	i := strings.LastIndexByte(entry, ':')
+	return strings.Trim(entry[:max(i, 0)], "[] \t"), strings.TrimSpace(entry[i+1:])
+}
+
 func parseOverrides(c *Config, s string) error {
 	c.MaxConnectionsOfHost = nil
 	for _, entry := range split(strings.TrimRight(s, ", \t"), ",") {
-		i := strings.LastIndexByte(entry, ':')
-		host := strings.Trim(entry[:max(i, 0)], "[] \t")
-		count, err := strconv.ParseInt(strings.TrimSpace(entry[i+1:]), 10, 32)
+		host, limit := SplitOverride(entry)
+		count, err := strconv.ParseInt(limit, 10, 32)
 		if err != nil || !hostPattern.MatchString(host) {
 			return errValue
 		}

@@ -172,7 +172,7 @@ func (c Config) isForLoopback(override string) bool {
 }
 
 func (l Listener) isUpstreamHost(override string) bool {
-	host := strings.Trim(override[:max(0, strings.LastIndexByte(override, ':'))], "[] ")
+	host, _ := SplitOverride(override)
 	loopback, _, _ := net.SplitHostPort(l.Upstream.Servers[0]) // it was checked before
 	return host == loopback || host == "localhost"
 }

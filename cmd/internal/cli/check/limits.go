@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/internal/net/clienthost"
 	"github.com/kcoord/kcoord/internal/text/shell"
 )
@@ -53,8 +54,8 @@ func (c *checker) connectionLimits(ctx context.Context, broker string, values ma
 	const perIP, overrides = "max.connections.per.ip", "max.connections.per.ip.overrides"
 	key, value := perIP, values[perIP]
 	for entry := range strings.SplitSeq(values[overrides], ",") {
-		if i := strings.LastIndexByte(entry, ':'); i > 0 && isAddressOf(ctx, entry[:i], own) {
-			key, value = overrides, entry[i+1:]
+		if host, limit := config.SplitOverride(entry); host != "" && isAddressOf(ctx, host, own) {
+			key, value = overrides, limit
 		}
 	}
 	if n, ok := limitOf(value); ok {
@@ -100,7 +101,7 @@ func limitOf(value string) (int, bool) {
 }
 
 func isAddressOf(ctx context.Context, host string, addr netip.Addr) bool {
-	found, err := clienthost.Resolve(ctx, strings.TrimSpace(host))
+	found, err := clienthost.Resolve(ctx, host)
 	return err == nil && found == addr
 }
 

@@ -67,8 +67,8 @@ const overridesKey = "max.connections.per.ip.overrides"
 func (b *broker) overridesAfterMove() string {
 	all := list(b.get(overridesKey).text)
 	others := slices.DeleteFunc(slices.Clone(all), func(entry string) bool {
-		host, _, _ := strings.Cut(entry, ":")
-		return isLoopback(strings.TrimSpace(host))
+		host, _ := config.SplitOverride(entry)
+		return isLoopback(host)
 	})
 	if b.get("max.connections.per.ip").text == "" && len(others) == len(all) {
 		return ""
