@@ -40,7 +40,7 @@ func (r textReader) openProperties(file string, environ []string) (*PropertiesFi
 	}
 	p := providers{
 		textReader: r, file: map[string]string{}, environ: environ,
-		parsed: map[string]map[string]string{}, opened: map[string]string{}, allowlists: map[string]*topicregex.Regex{},
+		parsed: map[string]map[string]string{}, opened: map[string]*string{}, allowlists: map[string]*topicregex.Regex{},
 	}
 	for _, e := range entries {
 		p.file[e.Key] = e.Value
@@ -69,7 +69,7 @@ func (f *PropertiesFile) Resolve(e properties.Entry) (value string, isFromVariab
 
 // ProviderFiles returns the files that the config providers have read so far.
 func (f *PropertiesFile) ProviderFiles() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.providers.opened)), func(file string) bool { return f.providers.opened[file] == "" })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.providers.opened)), func(file string) bool { return f.providers.opened[file] == nil })
 }
 
 // readProperties opens a file, and returns its settings.

@@ -26,8 +26,8 @@ type providers struct {
 	parsed  map[string]map[string]string // the values in the files that placeholders have named
 	size    int                          // the bytes of the files read and the values inserted so far; limited by maxProvidedBytes
 
-	opened    map[string]string // the text of each file that placeholders have named; "" if the file is missing
-	variables int               // how many placeholders have named a variable
+	opened    map[string]*string // the text of each file that placeholders have named; nil if the file is missing
+	variables int                // how many placeholders have named a variable
 
 	allowlists     map[string]*topicregex.Regex // the compiled patterns, by the key that sets each
 	allowlistsSize int
@@ -152,7 +152,7 @@ func (p *providers) fromDirectory(folder, name string, allowedPaths []string) (s
 	file := filepath.Join(folder, name)
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || filepath.Base(name) != name {
 		if err != nil && filepath.Base(name) == name {
-			p.opened[file] = "" // it may appear later
+			p.opened[file] = nil // it may appear later
 		}
 		return "", missingValue(folder + " has no file " + name)
 	}
@@ -171,7 +171,7 @@ func (p *providers) read(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p.opened[file] = text
+	p.opened[file] = &text
 	return text, p.count(text)
 }
 
@@ -181,7 +181,7 @@ func (p *providers) hasChangedFile() bool {
 		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
 			continue // another read of a pipe could wait forever
 		}
-		if text, _ := p.readText(file); text != before {
+		if text, _ := p.readText(file); before == nil && text != "" || before != nil && text != *before {
 			return true
 		}
 	}
