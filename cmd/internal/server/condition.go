@@ -121,9 +121,10 @@ func (s *server) describeBrokers(ctx context.Context, sender cluster.Sender, c *
 	c.Brokers = placement.Live
 	c.MissingBrokers = slices.DeleteFunc(placement.Coordinators(), func(id int32) bool { return slices.Contains(placement.Live, id) })
 	if facts := s.layout.Facts(); facts != nil {
-		c.BrokersWithoutSidecar, _ = facts.ReplicasWithoutSidecar()
+		states := facts.States()
+		c.BrokersWithoutSidecar, _ = facts.ReplicasWithoutSidecar(states)
 		c.Sidecars = map[int32]string{}
-		for broker, state := range facts.States() {
+		for broker, state := range states {
 			c.Sidecars[broker] = string(state)
 		}
 		c.UnservedListeners = s.unservedListeners(facts)

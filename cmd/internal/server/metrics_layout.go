@@ -35,11 +35,12 @@ func (m layoutMetrics) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	ch <- prometheus.MustNewConstMetric(descDataBrokers, prometheus.GaugeValue, float64(len(slices.DeleteFunc(slices.Clone(f.Live), f.HasSidecar))))
-	if without, isComplete := f.ReplicasWithoutSidecar(); isComplete || without != nil {
+	states := f.States()
+	if without, isComplete := f.ReplicasWithoutSidecar(states); isComplete || without != nil {
 		ch <- prometheus.MustNewConstMetric(descReplicasWithoutSidecar, prometheus.GaugeValue, float64(len(without)))
 	}
 	coordinators := f.Coordinators()
-	for broker, state := range f.States() {
+	for broker, state := range states {
 		if state.IsMissing() {
 			ch <- prometheus.MustNewConstMetric(descMissingSidecar, prometheus.GaugeValue, 1,
 				fmt.Sprint(broker), string(state), fmt.Sprint(slices.Contains(coordinators, broker)))

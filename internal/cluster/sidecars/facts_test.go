@@ -47,7 +47,7 @@ func TestFacts(t *testing.T) {
 	} {
 		f := split()
 		c.change(&f)
-		got, isComplete := f.ReplicasWithoutSidecar()
+		got, isComplete := f.ReplicasWithoutSidecar(f.States())
 		if !slices.Equal(got, c.without) || got == nil && isComplete != (name != "unknown settings") {
 			t.Errorf("%s: the replicas without a sidecar are %v (complete: %v), want %v", name, got, isComplete, c.without)
 		}

@@ -178,11 +178,11 @@ func (l *Layout) setFacts(f *Facts, hasDataBrokers bool) {
 	}
 	var warned []int32
 	if hadDataBrokers {
-		warned, _ = before.ReplicasWithoutSidecar()
+		warned, _ = before.ReplicasWithoutSidecar(before.States())
 	} else {
 		l.o.Log.Info().Msg("some brokers have no sidecar, and their records do not pass through kcoord")
 	}
-	if without, _ := f.ReplicasWithoutSidecar(); without != nil && !slices.Equal(without, warned) {
+	if without, _ := f.ReplicasWithoutSidecar(f.States()); without != nil && !slices.Equal(without, warned) {
 		l.o.Log.Warn().Ints32("brokers", without).Msg("these brokers have a replica of an internal topic but no sidecar, so their clients may bypass kcoord: run kcoord check")
 	}
 }

@@ -65,7 +65,7 @@ func TestStartingSidecarIsNotReportedMissing(t *testing.T) {
 		expect := func(when, want string) {
 			t.Helper()
 			look()
-			if without, _ := l.Facts().ReplicasWithoutSidecar(); fmt.Sprint(without) != want {
+			if without, _ := l.Facts().ReplicasWithoutSidecar(l.Facts().States()); fmt.Sprint(without) != want {
 				t.Errorf("%s: brokers %v have no sidecar, want %s", when, without, want)
 			}
 		}

@@ -82,9 +82,8 @@ func (f Facts) knowsListeners(broker int32) bool {
 
 // ReplicasWithoutSidecar returns the brokers that could become a coordinator in kcoord's place. It omits a broker whose sidecar
 // has stopped responding, because that broker still sends its clients to the sidecar. If isComplete is false, there may be more
-// such brokers.
-func (f Facts) ReplicasWithoutSidecar() (without []int32, isComplete bool) {
-	states := f.States()
+// such brokers. The argument is the result of States.
+func (f Facts) ReplicasWithoutSidecar(states map[int32]State) (without []int32, isComplete bool) {
 	isComplete = f.Err == nil && !f.AwaitsSidecars
 	for _, broker := range f.Coordinators() {
 		isComplete = isComplete && f.knowsListeners(broker)

@@ -64,7 +64,7 @@ func TestStates(t *testing.T) {
 		"a wrong address":       {split(), func(f *Facts) { f.Sidecars[3] = []string{"k3:1"} }, "map[1:not-needed 2:not-needed 3:unadvertised 4:present] [3]"},
 	} {
 		c.change(&c.facts)
-		without, _ := c.facts.ReplicasWithoutSidecar()
+		without, _ := c.facts.ReplicasWithoutSidecar(c.facts.States())
 		if got := fmt.Sprint(c.facts.States(), without); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.want)
 		}
