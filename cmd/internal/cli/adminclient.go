@@ -166,6 +166,8 @@ func (a *AdminFlags) ConvertError(err error) error {
 		switch text := s.Message(); {
 		case strings.Contains(text, "reading server preface"), strings.HasPrefix(text, "write tcp"):
 			return usererror.Errorf("%s is not the admin API of a kcoord: set its address with --admin, or add --tls-ca if it uses TLS", a.Admin)
+		case strings.HasPrefix(text, "dns: "):
+			return usererror.Errorf("cannot look up the host of %s: check the name server, or give this command an IP address with --admin", a.Admin)
 		case strings.Contains(text, "resolver error"), strings.Contains(text, "connect") && strings.Contains(text, "transport"):
 			return usererror.Errorf("no kcoord responds on %s: start it with --admin %s, or give this command another address with --admin", a.Admin, a.Admin)
 		case strings.HasPrefix(text, "error reading from server"), strings.Contains(text, "closing transport"):

@@ -10,10 +10,13 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/kcoord/kcoord/api/admin/adminpb"
+	"github.com/kcoord/kcoord/cmd/internal/usererror"
 )
 
 // TestSilentServer: the kernel accepts connections for a frozen process.
@@ -47,4 +50,12 @@ func (s socket) Read(b []byte) (int, error) {
 		err = net.ErrClosed
 	}
 	return n, err
+}
+
+func TestUnreachableNameServer(t *testing.T) {
+	err := status.Error(codes.Unavailable, "dns: A record lookup error: lookup kafka1 on 192.0.2.53:53: dial udp 192.0.2.53:53: connect: network is unreachable")
+	got := (&AdminFlags{Admin: "kafka1:9094"}).ConvertError(err)
+	if !usererror.Is(got) || !strings.HasPrefix(got.Error(), "cannot look up the host of kafka1:9094: ") {
+		t.Errorf("got %v", got)
+	}
 }
