@@ -21,14 +21,15 @@ func (b *bench) replicasWithTLS() { b.compareChoices(true, kafkaAlone, onAllBrok
 type replicatedLoad struct {
 	name    string
 	clients [][]operation // by cluster
-	// isBulk marks a load that writes as much as it can. Its latency would only measure the clients' queue.
-	isBulk bool
+	// bulkRate is set for a load that writes as much as it can. It is more bytes than all replicas write in a second.
+	// The latency of such a load would only measure the clients' queue.
+	bulkRate float64
 }
 
 func (b *bench) compareChoices(hasTLS bool, choices ...choice) {
 	b.common = rig.Settings{"connections.max.idle.ms": "86400000"} // a cluster's clients wait while the others warm up
 	loads := []replicatedLoad{
-		{name: "Produce of 1 MB", isBulk: true}, {name: "Produce of 16 kB", isBulk: true}, {name: "Produce of 1 kB"},
+		{name: "Produce of 1 MB", bulkRate: maxWriteRate / 2}, {name: "Produce of 16 kB", bulkRate: maxWriteRate / 16}, {name: "Produce of 1 kB"},
 		{name: "Transaction version 1"}, {name: "Transaction version 2"},
 	}
 	var clusters []*replicatedCluster
@@ -59,6 +60,7 @@ func (b *bench) compareChoices(hasTLS bool, choices ...choice) {
 	}
 	for _, l := range loads {
 		b.takeReplicatedRounds(costs, clusters, l)
+		b.t.Logf("measured %q", l.name)
 	}
 	for i, c := range clusters {
 		costs.add("JIT compilers (% of CPU)", i, compilers[i]())
@@ -91,8 +93,8 @@ func (b *bench) takeReplicatedRounds(results *table, clusters []*replicatedClust
 	for round := range b.rounds {
 		for position := range clusters {
 			i := (round + position) % len(clusters)
-			if l.isBulk {
-				b.touchMemory(int(b.turn.Seconds() * maxWriteRate))
+			if l.bulkRate > 0 {
+				b.touchMemory(int(b.turn.Seconds() * l.bulkRate))
 				results.add(l.name+", CPU (µs)", i, b.takeTurn(clusters[i].server, l.clients[i]).cpu)
 				b.emptyRecords(clusters[i]) // otherwise the disk would set the speed
 				continue
