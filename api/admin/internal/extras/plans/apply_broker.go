@@ -27,16 +27,15 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	if b == nil || pl.Inspector.Node().HasGroup(s.Group) {
 		return false, nil
 	}
-	if !s.DespiteRefusals && pl.changesRefusedTopic(ctx, s.SetOffsets) {
+	before := pl.askAsForCommit(ctx, s.SetOffsets)
+	switch {
+	case before.Refusal != 0:
 		return true, NeedsCure(s.Group)
-	}
-	var before ownership.Answer
-	if !s.DryRun {
-		if before = pl.claimForBroker(ctx, s.Group); before.Owner == ownership.Kcoord {
-			return false, nil
-		} else if before.Owner != ownership.Broker {
-			return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
-		}
+	case before.Owner == ownership.Kcoord:
+		return false, nil
+	case before.Owner != ownership.Broker:
+		return true, status.Errorf(codes.Unavailable, "the owner of group %q is not known at the moment: try again", s.Group)
+	case !s.DryRun:
 		// Before the plan is written, wait until kcoord's watcher has read the group's earlier commits from the broker. Otherwise
 		// the history could mistake an earlier commit of the same offsets for this plan's commit, or record wrong previous
 		// offsets.
@@ -58,16 +57,19 @@ func (pl *Planner) submitAtBroker(ctx context.Context, s *submission) (isAtBroke
 	return true, err
 }
 
-// changesRefusedTopic reports whether kcoord would refuse to forward these changes as a client's commit. That can happen if kcoord
-// checks the transactional commits of a group at the broker, and has refused one.
-func (pl *Planner) changesRefusedTopic(ctx context.Context, r group.SetOffsets) bool {
-	use := &ownership.OffsetUse{IsCommit: true}
-	for _, c := range r.Changes {
-		use.Topics = append(use.Topics, ownership.UsedTopic{Name: c.Topic})
+// askAsForCommit is like claimForBroker, but a dry run changes no owner. The answer has a refusal if kcoord would not forward the
+// changes as a client's commit. That can happen if kcoord checks the transactional commits of a group at the broker, and has
+// refused one.
+func (pl *Planner) askAsForCommit(ctx context.Context, r group.SetOffsets) ownership.Answer {
+	q := ownership.Question{Name: entity.Name{Kind: entity.Group, ID: r.Group}, Claim: !r.DryRun, IsListed: r.DryRun}
+	if !r.DespiteRefusals {
+		topics := make([]ownership.UsedTopic, len(r.Changes))
+		for i, c := range r.Changes {
+			topics[i].Name = c.Topic
+		}
+		q.Offsets = &ownership.OffsetUse{IsCommit: true, Topics: slices.Compact(topics)}
 	}
-	use.Topics = slices.Compact(use.Topics)
-	q := ownership.Question{Name: entity.Name{Kind: entity.Group, ID: r.Group}, IsListed: true, Offsets: use}
-	return pl.Inspector.Node().Owners(ctx, []ownership.Question{q})[0].Refusal != 0
+	return pl.Inspector.Node().Owners(ctx, []ownership.Question{q})[0]
 }
 
 // claimForBroker returns the owner of a group. If the group was deleted, it first makes the broker the owner. A caller can

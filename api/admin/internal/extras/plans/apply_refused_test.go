@@ -46,7 +46,8 @@ func TestRefusedGroupAtTheBroker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer node.Close()
+	closeNode := sync.OnceFunc(node.Close)
+	defer closeNode()
 	if _, err := inspect.AskGroup[group.Done](t.Context(), node, membercheck.Guard{Group: "g", IsOn: true, HasConsumers: true}); err != nil {
 		t.Fatal(err)
 	}
@@ -73,5 +74,13 @@ func TestRefusedGroupAtTheBroker(t *testing.T) {
 	cure.isCure = true
 	if _, err := pl.Apply(t.Context(), cure, history.Actor{}); err != nil {
 		t.Errorf("a cure gets %v", err)
+	}
+
+	broker.mu.Lock()
+	broker.Offsets["g"] = clustertest.OffsetsOf(cluster.Offset{Topic: "refused", Offset: 5})
+	broker.mu.Unlock()
+	closeNode()
+	if _, err := pl.submit(t.Context(), deletion("refused", true), history.Actor{}, true); err == nil || !strings.Contains(err.Error(), "is not known") {
+		t.Errorf("without an answer about refusals, a dry run gets %v", err)
 	}
 }
