@@ -15,16 +15,17 @@ const groupsPerRead = 100
 
 // comparison compares the offsets in kcoord with those at a running broker or in folders, to plan an import or an export.
 type comparison struct {
-	a       *cli.AdminFlags
-	api     cli.API
-	broker  *brokerClient   // nil in an import from folders
+	a   *cli.AdminFlags
+	api cli.API
+	// read returns the offsets at the broker or in the folders, in the order of the groups.
+	read    func(ctx context.Context, groups []string) ([]groupOffsets, error)
 	pending *pendingOffsets // nil unless the import is from a broker
 
 	isExport, overwrite bool
 }
 
 // run compares the offsets of each group, and stores the group's plan in its element of copies. If kcoord cannot read a group,
-// run stores the error in that element, and continues.
+// run stores the error in that element, and continues. It skips an element that already has an error.
 func (c comparison) run(ctx context.Context, copies []groupCopy) error {
 	progress := cli.NewProgress()
 	defer progress.Clear()
@@ -32,7 +33,7 @@ func (c comparison) run(ctx context.Context, copies []groupCopy) error {
 	for batch := range slices.Chunk(copies, groupsPerRead) {
 		var ready []*groupCopy
 		for i := range batch {
-			if !c.isExport {
+			if c.pending != nil {
 				batch[i].err = c.pending.await(ctx, batch[i].plan.GetGroup(), progress)
 			}
 			if batch[i].err == nil {
@@ -52,20 +53,15 @@ func (c comparison) compare(ctx context.Context, copies []*groupCopy) error {
 	for i, one := range copies {
 		groups[i] = one.plan.GetGroup()
 	}
-	atBroker, err := c.broker.offsets(ctx, groups)
+	others, err := c.read(ctx, groups)
 	if err != nil {
 		return err
 	}
-	return c.plan(ctx, copies, atBroker)
-}
-
-// plan reads the groups' offsets through kcoord, and compares them with the others, which are in the order of copies.
-func (c comparison) plan(ctx context.Context, copies []*groupCopy, others []groupOffsets) error {
 	var calls errgroup.Group
 	calls.SetLimit(groupsAtOnce)
 	for i, one := range copies {
 		calls.Go(func() error {
-			id := one.plan.GetGroup()
+			id := groups[i]
 			switch own, err := kcoordOffsets(ctx, c.api, id); {
 			case err != nil:
 				one.err = c.a.ConvertError(err)

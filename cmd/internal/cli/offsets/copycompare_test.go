@@ -51,7 +51,7 @@ func TestImportReadsGroupsInBatches(t *testing.T) {
 		fetches.Add(1)
 		return nil, nil, false
 	})
-	c := comparison{a: &cli.AdminFlags{}, api: cli.API{OffsetsClient: emptyKcoord{}}, broker: b, pending: &pendingOffsets{isQuiet: []bool{true}}}
+	c := comparison{a: &cli.AdminFlags{}, api: cli.API{OffsetsClient: emptyKcoord{}}, read: b.offsets, pending: &pendingOffsets{isQuiet: []bool{true}}}
 	if err := c.run(t.Context(), copies); err != nil || fetches.Load() != 3 {
 		t.Errorf("%d requests for %d groups: %v", fetches.Load(), len(copies), err)
 	}
