@@ -52,7 +52,7 @@ const (
 // GroupCommand contains the options of a command that moves groups.
 type GroupCommand struct {
 	DryRun bool
-	Force  bool // accept the risks of checkTxnCommits and fetchRecords
+	Force  bool // skip checkTxnCommits, and accept fetchRisks
 
 	cause string // see ownership.Move.Cause
 }
