@@ -24,7 +24,7 @@ func Document(w io.Writer) error {
 	d.line("4. A file in Kafka's format, named by `--properties` or `KCOORD_PROPERTIES`: `group.max.size=20`. You can use the broker's own")
 	d.line("   `server.properties`. kcoord ignores settings that only concern the broker or its plugins, and logs their names.")
 	d.line("")
-	d.line("`kcoord config explain KEY` describes a setting, with its value, its source, and the allowed values. Without KEY, it shows all settings.")
+	d.line("`kcoord config explain KEY` describes a setting, with its value, its source, and the allowed values. With `-o wide` and no KEY, it shows all settings.")
 	d.line("")
 	d.line("kcoord does not start if a value is not allowed, or if a key is unknown. An unknown key in the environment or in the broker's file is")
 	d.line("an error only if it looks misspelt. In YAML, paths are relative to the file's folder. kcoord does not expand variables, but")
