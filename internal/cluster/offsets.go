@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -112,7 +111,7 @@ func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, miss
 // CheckNoHiddenTopics tests whether kcoord's account may see a group's offsets in a topic that has no ACLs of its own. If not, it
 // returns kerr.TopicAuthorizationFailed.
 func CheckNoHiddenTopics(ctx context.Context, b Brokers, id string) error {
-	unknown := []Offset{{Topic: rand.Text() + "-kcoord-check"}}
+	unknown := []Offset{{Topic: RandomName()}}
 	return CheckNoneHidden(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, IgnorePending)
 }
 

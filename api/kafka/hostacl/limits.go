@@ -89,7 +89,7 @@ func (s *Set) limitsWhileUnknown(c Client) (_ *Limits, err error) {
 	if c.Versions != nil {
 		if read, err := Read(c.Broker, c.Versions); err == nil {
 			return read.LimitsOf(c)
-		} else if !errors.Is(err, ErrHidden) {
+		} else if !errors.Is(err, brokers.ErrHiddenACLs) {
 			return nil, err
 		}
 	}

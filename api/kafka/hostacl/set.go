@@ -3,7 +3,6 @@ package hostacl
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"hash/maphash"
 	"iter"
 	"net/netip"
@@ -71,9 +70,6 @@ type indexKey struct {
 	pattern
 }
 
-// ErrHidden means that the broker has refused to list its ACLs. The error also wraps the broker's reason.
-var ErrHidden = errors.New("the broker does not show its ACLs")
-
 // Read asks a broker for its ACLs, which needs DESCRIBE on the cluster. The argument versions is the broker's ApiVersions
 // response.
 func Read(b access.Broker, versions *kmsg.ApiVersionsResponse) (*Set, error) {
@@ -81,28 +77,11 @@ func Read(b access.Broker, versions *kmsg.ApiVersionsResponse) (*Set, error) {
 	if last < 1 {
 		return &Set{}, nil
 	}
-	resources, err := List(b, min(last, 3), kmsg.ACLResourceTypeAny)
+	resources, err := brokers.ListACLs(b.Ask, min(last, 3), kmsg.ACLResourceTypeAny)
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return nil, err
 	}
 	return newSet(resources, matchesRanges(versions)), nil
-}
-
-// List returns the ACLs of all resources of one type. It needs version 1 or later of DescribeAcls. If the broker has no
-// authorizer, the error wraps kerr.SecurityDisabled.
-func List(b access.Broker, version int16, of kmsg.ACLResourceType) ([]kmsg.DescribeACLsResponseResource, error) {
-	answer, err := b.Ask(&kmsg.DescribeACLsRequest{
-		Version: version, ResourceType: of, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	})
-	if err != nil {
-		return nil, err
-	}
-	resp := answer.(*kmsg.DescribeACLsResponse)
-	if resp.ErrorCode != 0 {
-		return nil, fmt.Errorf("%w: %w", ErrHidden, kerr.ErrorForCode(resp.ErrorCode))
-	}
-	return resp.Resources, nil
 }
 
 // matchesRanges reports whether a broker understands hosts such as 10.0.0.0/8, as Kafka does since 4.4 (KIP-1276).

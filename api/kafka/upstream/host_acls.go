@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/hostacl"
+	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/wait"
 )
 
@@ -53,7 +54,7 @@ type hostACLs struct {
 
 	// Only watchHostACLs uses these fields.
 	failures  int          // the number of failed reads in a row; starts again when wasHidden changes
-	wasHidden bool         // true if the broker refused the latest failed read (hostacl.ErrHidden), false if it did not answer
+	wasHidden bool         // true if the broker refused the latest failed read (cluster.ErrHiddenACLs), false if it did not answer
 	hadAny    bool         // the latest successful read, perhaps in kcoord's previous run, found an ACL that names a host
 	keptSince time.Time    // when kcoord gave up on the first read after the latest successful one; zero if it has not
 	reported  *hostacl.Set // the latest value for which Options.OnHostACLs has returned no error
@@ -143,7 +144,7 @@ func (b *Broker) readHostACLs(ctx context.Context, l *link) time.Duration {
 		b.storeHostACLs(set)
 		return min(max(aclPauseFactor*time.Since(began), minACLPause), maxACLPause)
 	}
-	isDenied, isHidden := errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, hostacl.ErrHidden)
+	isDenied, isHidden := errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, cluster.ErrHiddenACLs)
 	if isHidden != h.wasHidden {
 		h.failures, h.wasHidden = 0, isHidden
 	}

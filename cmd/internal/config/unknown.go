@@ -74,7 +74,7 @@ func (o *otherKeys) remove(all []Setting) (known []Setting, err error) {
 			return nil, fmt.Errorf("config: %s %s: kafka-features now always changes the cluster: remove the setting, "+
 				"and change only kcoord's records with `kcoord upgrade` and `kcoord downgrade`", s.Key, s.Source)
 		case s.Key == "features.scope":
-			o.warnings = append(o.warnings, fmt.Sprintf("ignoring %s %s, because kafka-features always means the cluster: remove it", s.Key, s.Source))
+			o.warnings = append(o.warnings, fmt.Sprintf("ignoring %s %s, because kafka-features now always changes the cluster: remove it", s.Key, s.Source))
 		case k != nil:
 			known = append(known, s)
 		case s.variable() != "" && (serviceLink.MatchString(s.variable()) || nearest(s.Key) == "" && advice(s.Key) == ""):

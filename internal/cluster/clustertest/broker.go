@@ -111,6 +111,8 @@ func (b *Broker) answer(req kmsg.Request) kmsg.Response {
 		return b.findCoordinator(req)
 	case *kmsg.DescribeConfigsRequest:
 		return b.describeConfigs(req)
+	case *kmsg.DescribeACLsRequest:
+		return b.topicACLs()
 	case *kmsg.DescribeLogDirsRequest:
 		return b.describeLogDirs(req)
 	case *kmsg.DescribeProducersRequest:

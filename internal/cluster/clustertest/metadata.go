@@ -41,6 +41,19 @@ func (b *Broker) Metadata(req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	return resp
 }
 
+// topicACLs lists the hidden topics as those that have ACLs. It leaves out the ACLs themselves.
+func (b *Broker) topicACLs() *kmsg.DescribeACLsResponse {
+	resp := &kmsg.DescribeACLsResponse{ErrorCode: b.Refusals[kmsg.DescribeACLs]}
+	for name, t := range b.Topics {
+		if t.IsHidden && resp.ErrorCode == 0 {
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+				ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			})
+		}
+	}
+	return resp
+}
+
 func (b *Broker) topicMetadataByID(id [16]byte) kmsg.MetadataResponseTopic {
 	if name := b.topicName(id); name != "" {
 		return b.topicMetadata(name)

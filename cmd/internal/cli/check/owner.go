@@ -7,6 +7,7 @@ import (
 	"github.com/kcoord/kcoord/api/admin/adminpb"
 	"github.com/kcoord/kcoord/cmd/internal/config"
 	"github.com/kcoord/kcoord/cmd/internal/datafolder"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 // owner tells who coordinates the groups, or the transactional ids. A higher value makes a missing sidecar more serious.
@@ -49,7 +50,7 @@ func leavesNewNames(c config.Config, status *adminpb.DescribeStatusResponse) (gr
 	if status != nil && status.NewGroupsAtBroker != nil {
 		return status.GetNewGroupsAtBroker(), status.GetNewTxnsAtBroker()
 	}
-	matchesAll := func(pattern *regexp.Regexp) bool { return pattern != nil && pattern.MatchString(randomName()) }
+	matchesAll := func(pattern *regexp.Regexp) bool { return pattern != nil && pattern.MatchString(cluster.RandomName()) }
 	return matchesAll(c.BrokerGroups), matchesAll(c.BrokerTxns)
 }
 

@@ -150,7 +150,7 @@ func (c *checker) mayReadGroupSettings() (bool, error) {
 	if cluster.MaxVersion(c.conn.Versions, kmsg.ConsumerGroupHeartbeat) < 1 || c.config.OnlyClassicGroups {
 		return true, nil
 	}
-	return access.Allowed(c.conn, access.GroupDescribeConfigs, randomName())
+	return access.Allowed(c.conn, access.GroupDescribeConfigs, cluster.RandomName())
 }
 
 func (c *checker) mayWriteMarkers() (bool, error) {

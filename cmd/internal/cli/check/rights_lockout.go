@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/kcoord/kcoord/api/kafka/access"
-	"github.com/kcoord/kcoord/api/kafka/hostacl"
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 const allowEveryone = "allow.everyone.if.no.acl.found"
@@ -36,7 +36,7 @@ func RuleOutLockOut(b access.Broker, brokers []kmsg.MetadataResponseBroker) erro
 		{allTxns, kmsg.ACLResourceTypeTransactionalId, access.TxnWrite},
 		{theCluster, kmsg.ACLResourceTypeCluster, access.ClusterAction},
 	} {
-		name := randomName()
+		name := cluster.RandomName()
 		if r.resource == theCluster {
 			name = access.Cluster
 		}
@@ -77,7 +77,7 @@ func mayAllowEveryone(b access.Broker, brokers []kmsg.MetadataResponseBroker) bo
 
 // hasACLs reports whether any ACL applies to a resource.
 func hasACLs(b access.Broker, kind kmsg.ACLResourceType, name string) (bool, error) {
-	acls, err := hostacl.List(b, 1, kind)
+	acls, err := cluster.ListACLs(b.Ask, 1, kind)
 	return slices.ContainsFunc(acls, func(r kmsg.DescribeACLsResponseResource) bool {
 		return isWildcard(r) || r.ResourceName == name && r.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral
 	}), err

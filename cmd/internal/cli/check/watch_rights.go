@@ -89,7 +89,7 @@ func (c *checker) hasNoGroups(ctx context.Context) bool {
 // coverConfigs returns a function that tests the right DescribeConfigs. Depending on the resource type, it tests the right on the
 // cluster, or on a topic that does not exist.
 func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverage, error) {
-	name := randomName()
+	name := cluster.RandomName()
 	if resource == kmsg.ConfigResourceTypeBroker {
 		name = "" // the defaults of all brokers
 	}

@@ -45,7 +45,7 @@ type Flags struct {
 // Take moves groups from the broker to kcoord.
 type Take struct {
 	Flags
-	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications. If kcoord cannot read __consumer_offsets, also take groups without members. That misses the offsets of topics that an ACL hides from kcoord."`
+	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications. If kcoord cannot read __consumer_offsets, it cannot see such commits, and takes only groups without members."`
 }
 
 // Run prints the plan and applies it.

@@ -70,7 +70,7 @@ func (t *taking) check(ctx context.Context, id string, older storage.Offset) (Re
 	}
 	rep.Detail, err = t.checkTxnCommits(id, taken, seen.TxnCommits)
 	if t.source.hidden != nil {
-		rep.Detail += "; without " + txn.OffsetsTopic + ", " + fetchRisks
+		rep.Detail += "; without " + txn.OffsetsTopic + ", " + fetchRisk
 	}
 	if err = cmp.Or(obstacle, err); err == nil && t.DryRun {
 		rep.Detail += t.optionalRights(ctx, rep, described)

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
+	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // errNoOffsetsTopic occurs in a new cluster, in some managed services, and with the embedded broker of `kcoord dev`.
@@ -21,8 +24,22 @@ func hidesLog(err error) bool {
 	return errors.Is(err, errNoOffsetsTopic) || errors.Is(err, topiclog.ErrDenied)
 }
 
-// fetchRisks are the risks of a take without the log.
-const fetchRisks = "kcoord would miss the offsets of topics that an ACL hides from its account, and cannot see which transactional ids commit to the group"
+// fetchRisk is the risk of a take without the log.
+const fetchRisk = "kcoord cannot see whether the group's transactional commits name a member"
+
+// checkNoHiddenTopics fails if an ACL hides a topic from kcoord's account, because OffsetFetch silently omits the offsets of such
+// a topic. It ignores __consumer_offsets, for which applications commit no offsets.
+func (t *taking) checkNoHiddenTopics(ctx context.Context) error {
+	hidden, err := cluster.HiddenTopics(ctx, cluster.Broker(t.brokers(), cluster.AnyBroker).WithTimeout(patience))
+	if err != nil {
+		return fmt.Errorf("kcoord cannot tell whether ACLs hide some of its offsets (%w): run kcoord check", err)
+	}
+	hidden = slices.DeleteFunc(hidden, func(topic string) bool { return topic == txn.OffsetsTopic })
+	if len(hidden) > 0 {
+		return fmt.Errorf("the broker may hide some of its offsets: let kcoord's account describe the topics %s", table.FirstNames(hidden, 5))
+	}
+	return nil
+}
 
 // describe is like lookUp. If the log is hidden, it fails for a group that fetchRecords cannot copy. It then also describes an empty
 // consumer group as a classic group, because members of both protocols can join an empty classic group.
@@ -40,9 +57,9 @@ func (t *taking) describe(ctx context.Context, id string, q cluster.Query) (clus
 	case p.Type != cluster.ClassicGroup && p.Type != cluster.ConsumerGroup:
 		return p, t.source.hidden
 	case p.State != "Empty":
-		return p, fmt.Errorf("%w; without that topic, kcoord takes only groups without members", t.source.hidden)
+		return p, fmt.Errorf("%w; or stop the group's consumers, and add --force", t.source.hidden)
 	case !t.Force:
-		return p, fmt.Errorf("%w; without that topic, %s; --force accepts these risks", t.source.hidden, fetchRisks)
+		return p, fmt.Errorf("%w; or add --force, although %s", t.source.hidden, fetchRisk)
 	case p.Type == cluster.ConsumerGroup:
 		p.Type, p.ProtocolType = cluster.ClassicGroup, "consumer"
 	}
@@ -54,6 +71,9 @@ func (t *taking) describe(ctx context.Context, id string, q cluster.Query) (clus
 func (t *taking) fetchRecords(ctx context.Context, id string, described cluster.Presence) (*state.Group, error) {
 	var offsets []cluster.Offset
 	err := cluster.CheckNoHiddenTopics(ctx, t.brokers(), id)
+	if err == nil && t.hiddenTopics != nil {
+		return nil, t.hiddenTopics
+	}
 	if err == nil {
 		err = cluster.CheckNonePending(ctx, t.coordinatorOf(id), id) // first, so that no transaction can commit an offset after the fetch
 	}
@@ -62,7 +82,7 @@ func (t *taking) fetchRecords(ctx context.Context, id string, described cluster.
 	}
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil, errors.New("the broker may hide some of its offsets: give kcoord's account the right Read on all topics")
+		return nil, errors.New("the broker may hide some of its offsets: give kcoord's account the right Describe on all topics")
 	case errors.Is(err, kerr.UnstableOffsetCommit):
 		return nil, notYet{errors.New("a producer has pending offsets in it: wait until its transaction ends")}
 	case err != nil:

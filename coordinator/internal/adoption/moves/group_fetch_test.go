@@ -18,11 +18,11 @@ func TestTakeWithoutTheLog(t *testing.T) {
 		inWorld(t, name+"/only offsets", func(w *world) {
 			w.must(outsider("g").commit(w.broker, 7))
 			w.changeBroker(hide)
-			w.expect(take, "--force accepts these risks")
+			w.expect(take, "or add --force")
 			w.expectOwner(w.broker, 7)
 			plan := forceTake
 			plan.DryRun = true
-			w.expect(plan, "kcoord would miss the offsets of topics that an ACL hides")
+			w.expect(plan, "cannot see whether the group's transactional commits name a member")
 			w.expect(forceTake, "moved")
 			w.expectOwner(w.kcoord, 7)
 		})
@@ -38,11 +38,20 @@ func TestTakeWithoutTheLog(t *testing.T) {
 			w.expect(forceTake, "refused: the broker may hide some of its offsets")
 			w.expectOwner(w.broker, 7)
 		})
+		inWorld(t, name+"/an ACL hides one topic", func(w *world) {
+			w.must(outsider("g").commit(w.broker, 7))
+			w.changeBroker(hide)
+			w.changeBroker(func(b *clustertest.Broker) { b.Topics["secret"] = clustertest.Topic{Partitions: 1, IsHidden: true} })
+			w.expect(forceTake, "let kcoord's account describe the topics secret")
+			w.changeBroker(func(b *clustertest.Broker) { b.Refusals[kmsg.DescribeACLs] = kerr.ClusterAuthorizationFailed.Code })
+			w.expect(forceTake, "cannot tell whether ACLs hide some of its offsets")
+			w.expectOwner(w.broker, 7)
+		})
 		for _, isConsumer := range []bool{false, true} {
 			inWorld(t, name+"/members", func(w *world) {
 				m := w.runningAtBroker(isConsumer)
 				w.changeBroker(hide)
-				w.expect(forceTake, "takes only groups without members")
+				w.expect(forceTake, "stop the group's consumers, and add --force")
 				w.expectOwner(w.broker, 1)
 
 				do[any](w.broker, group.Leave{LeaveGroupRequest: &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id}}}})

@@ -52,7 +52,7 @@ const (
 // GroupCommand contains the options of a command that moves groups.
 type GroupCommand struct {
 	DryRun bool
-	Force  bool // skip checkTxnCommits, and accept fetchRisks
+	Force  bool // skip checkTxnCommits, and accept fetchRisk
 
 	cause string // see ownership.Move.Cause
 }
@@ -117,6 +117,8 @@ type taking struct {
 	source *source
 	gate   *gate // shared by all partitions of the call
 
+	hiddenTopics error // the result of checkNoHiddenTopics, if source.hidden is set
+
 	hasBatch atomic.Bool // the current batch has several groups, which all use the field source
 }
 
@@ -143,11 +145,14 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 	left := make([]*candidate, len(ids))
 	for i, id := range ids {
 		left[i] = &candidate{id: id}
-		t.send(Report{Name: id}, Running, "reading "+txn.OffsetsTopic)
+		t.send(Report{Name: id}, Running, "reading the broker's records")
 	}
 	err := t.source.catchUp(ctx)
 	if hidesLog(err) {
 		t.source.hidden, err = err, nil
+	}
+	if t.source.hidden != nil {
+		t.hiddenTopics = t.checkNoHiddenTopics(ctx)
 	}
 	if err == nil && !t.DryRun {
 		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
