@@ -45,14 +45,19 @@ func NameUnder(r ACLs) string {
 	return r.ResourceName
 }
 
-// HiddenTopics returns the sorted names in the topics' ACLs that kcoord's account may not describe. A prefix ends with "*". The
-// ACLs only show which names to test, and the broker decides about each name.
-func HiddenTopics(ctx context.Context, broker kmsg.Requestor) (hidden []string, _ error) {
-	const topicsAtOnce = 300 // a broker is slow with thousands of names that do not exist
+// TopicACLs returns the ACLs of all topics. A broker without an authorizer has none.
+func TopicACLs(ctx context.Context, broker kmsg.Requestor) ([]ACLs, error) {
 	acls, err := ListACLs(func(req kmsg.Request) (kmsg.Response, error) { return broker.Request(ctx, req) }, 1, kmsg.ACLResourceTypeTopic)
-	if err != nil && !errors.Is(err, kerr.SecurityDisabled) && !errors.Is(err, ErrUnsupported) {
-		return nil, err
+	if errors.Is(err, kerr.SecurityDisabled) || errors.Is(err, ErrUnsupported) {
+		return nil, nil
 	}
+	return acls, err
+}
+
+// HiddenTopics tests each name and prefix in acls, and returns those that the broker does not let kcoord's account describe. The
+// result is sorted, and a prefix ends with "*". Brokers can differ, because an ACL can name a host.
+func HiddenTopics(ctx context.Context, broker kmsg.Requestor, acls []ACLs) (hidden []string, _ error) {
+	const topicsAtOnce = 300 // a broker is slow with thousands of names that do not exist
 	for some := range slices.Chunk(acls, topicsAtOnce) {
 		req, shown := &kmsg.MetadataRequest{}, map[string]string{}
 		for _, r := range some {

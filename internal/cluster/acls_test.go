@@ -40,11 +40,11 @@ func TestHiddenTopics(t *testing.T) {
 		}
 		return resp, nil
 	})
-	if hidden, err := cluster.HiddenTopics(t.Context(), broker); err != nil || !slices.Equal(hidden, []string{"pay-*", "secret"}) {
+	if hidden, err := cluster.HiddenTopics(t.Context(), broker, acls.Resources); err != nil || !slices.Equal(hidden, []string{"pay-*", "secret"}) {
 		t.Errorf("got %q, %v", hidden, err)
 	}
 	acls = &kmsg.DescribeACLsResponse{ErrorCode: kerr.SecurityDisabled.Code}
-	if hidden, err := cluster.HiddenTopics(t.Context(), broker); err != nil || hidden != nil {
-		t.Errorf("without an authorizer: got %q, %v", hidden, err)
+	if listed, err := cluster.TopicACLs(t.Context(), broker); err != nil || listed != nil {
+		t.Errorf("without an authorizer: got %v, %v", listed, err)
 	}
 }

@@ -45,7 +45,7 @@ type Flags struct {
 // Take moves groups from the broker to kcoord.
 type Take struct {
 	Flags
-	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications. If kcoord cannot read __consumer_offsets, it cannot see such commits, and takes only groups without members."`
+	Force bool `help:"Also take groups whose transactional commits may name no group member. kcoord refuses such commits, which ends some applications. Also take groups without members if kcoord cannot read __consumer_offsets."`
 }
 
 // Run prints the plan and applies it.

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/kcoord/kcoord/coordinator/group/state"
-	"github.com/kcoord/kcoord/coordinator/txn"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
+	"github.com/kcoord/kcoord/internal/model/entity"
 	"github.com/kcoord/kcoord/internal/text/table"
 )
 
@@ -25,18 +25,28 @@ func hidesLog(err error) bool {
 }
 
 // fetchRisk is the risk of a take without the log.
-const fetchRisk = "kcoord cannot see whether the group's transactional commits name a member"
+const fetchRisk = "kcoord may overlook transactional commits without a member, and topics that something other than an ACL hides"
 
-// checkNoHiddenTopics fails if an ACL hides a topic from kcoord's account, because OffsetFetch silently omits the offsets of such
-// a topic. It ignores __consumer_offsets, for which applications commit no offsets.
-func (t *taking) checkNoHiddenTopics(ctx context.Context) error {
-	hidden, err := cluster.HiddenTopics(ctx, cluster.Broker(t.brokers(), cluster.AnyBroker).WithTimeout(patience))
-	if err != nil {
-		return fmt.Errorf("kcoord cannot tell whether ACLs hide some of its offsets (%w): run kcoord check", err)
+// checkNoHiddenTopics fails if the group's coordinator hides a topic from kcoord's account, because OffsetFetch silently omits the
+// offsets of such a topic. It ignores Kafka's two internal topics, for which applications commit no offsets.
+func (t *taking) checkNoHiddenTopics(ctx context.Context, id string) error {
+	const advice = "the broker may hide some of its offsets: change the ACLs so that kcoord's account may describe "
+	if err := cluster.CheckNoHiddenTopics(ctx, t.brokers(), id); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return errors.New(advice + "all topics")
+	} else if err != nil {
+		return explainGroup(err)
 	}
-	hidden = slices.DeleteFunc(hidden, func(topic string) bool { return topic == txn.OffsetsTopic })
+	var hidden []string
+	acls, err := t.topicACLs()
+	if err == nil {
+		hidden, err = cluster.HiddenTopics(ctx, t.coordinatorOf(id), acls)
+	}
+	if err != nil {
+		return fmt.Errorf("kcoord cannot tell whether ACLs hide some of its offsets (%w): run kcoord check, and try again", err)
+	}
+	hidden = slices.DeleteFunc(hidden, func(topic string) bool { return topic == entity.Topic(entity.Group) || topic == entity.Topic(entity.Txn) })
 	if len(hidden) > 0 {
-		return fmt.Errorf("the broker may hide some of its offsets: let kcoord's account describe the topics %s", table.FirstNames(hidden, 5))
+		return errors.New(advice + "the topics " + table.FirstNames(hidden, 5))
 	}
 	return nil
 }
@@ -59,7 +69,7 @@ func (t *taking) describe(ctx context.Context, id string, q cluster.Query) (clus
 	case p.State != "Empty":
 		return p, fmt.Errorf("%w; or stop the group's consumers, and add --force", t.source.hidden)
 	case !t.Force:
-		return p, fmt.Errorf("%w; or add --force, although %s", t.source.hidden, fetchRisk)
+		return p, fmt.Errorf("%w; or add --force, and accept that %s", t.source.hidden, fetchRisk)
 	case p.Type == cluster.ConsumerGroup:
 		p.Type, p.ProtocolType = cluster.ClassicGroup, "consumer"
 	}
@@ -69,20 +79,15 @@ func (t *taking) describe(ctx context.Context, id string, q cluster.Query) (clus
 // fetchRecords asks the broker's coordinator for the offsets of a group without members, and returns them as records. Their commit
 // times are unknown, so their retention begins again.
 func (t *taking) fetchRecords(ctx context.Context, id string, described cluster.Presence) (*state.Group, error) {
+	if err := t.checkNoHiddenTopics(ctx, id); err != nil {
+		return nil, err
+	}
 	var offsets []cluster.Offset
-	err := cluster.CheckNoHiddenTopics(ctx, t.brokers(), id)
-	if err == nil && t.hiddenTopics != nil {
-		return nil, t.hiddenTopics
-	}
-	if err == nil {
-		err = cluster.CheckNonePending(ctx, t.coordinatorOf(id), id) // first, so that no transaction can commit an offset after the fetch
-	}
+	err := cluster.CheckNonePending(ctx, t.coordinatorOf(id), id) // first, so that no transaction can commit an offset after the fetch
 	if err == nil {
 		offsets, err = cluster.FetchGroup(ctx, t.coordinatorOf(id), id, cluster.RequireStable)
 	}
 	switch {
-	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil, errors.New("the broker may hide some of its offsets: give kcoord's account the right Describe on all topics")
 	case errors.Is(err, kerr.UnstableOffsetCommit):
 		return nil, notYet{errors.New("a producer has pending offsets in it: wait until its transaction ends")}
 	case err != nil:

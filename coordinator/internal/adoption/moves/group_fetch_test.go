@@ -22,7 +22,7 @@ func TestTakeWithoutTheLog(t *testing.T) {
 			w.expectOwner(w.broker, 7)
 			plan := forceTake
 			plan.DryRun = true
-			w.expect(plan, "cannot see whether the group's transactional commits name a member")
+			w.expect(plan, "kcoord may overlook transactional commits without a member")
 			w.expect(forceTake, "moved")
 			w.expectOwner(w.kcoord, 7)
 		})
@@ -42,7 +42,7 @@ func TestTakeWithoutTheLog(t *testing.T) {
 			w.must(outsider("g").commit(w.broker, 7))
 			w.changeBroker(hide)
 			w.changeBroker(func(b *clustertest.Broker) { b.Topics["secret"] = clustertest.Topic{Partitions: 1, IsHidden: true} })
-			w.expect(forceTake, "let kcoord's account describe the topics secret")
+			w.expect(forceTake, "kcoord's account may describe the topics secret")
 			w.changeBroker(func(b *clustertest.Broker) { b.Refusals[kmsg.DescribeACLs] = kerr.ClusterAuthorizationFailed.Code })
 			w.expect(forceTake, "cannot tell whether ACLs hide some of its offsets")
 			w.expectOwner(w.broker, 7)

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,7 +53,7 @@ const (
 // GroupCommand contains the options of a command that moves groups.
 type GroupCommand struct {
 	DryRun bool
-	Force  bool // skip checkTxnCommits, and accept fetchRisk
+	Force  bool // accept fetchRisk, and the risk that checkTxnCommits finds
 
 	cause string // see ownership.Move.Cause
 }
@@ -82,8 +83,11 @@ func (m *Groups) Take(ctx context.Context, ids []string, c GroupCommand, report 
 			byPartition[p] = append(byPartition[p], id)
 		}
 	}
+	topicACLs := sync.OnceValues(func() ([]cluster.ACLs, error) {
+		return cluster.TopicACLs(ctx, cluster.Broker(m.Owners.Cluster, cluster.AnyBroker).WithTimeout(patience))
+	})
 	return each(ctx, slices.Sorted(maps.Keys(byPartition)), partitionsAtOnce, func(ctx context.Context, p int32) error {
-		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r, gate: gate}
+		t := taking{Groups: m, source: newSource(topic.Reader(p), byPartition[p]), GroupCommand: c, reporter: r, gate: gate, topicACLs: topicACLs}
 		t.source.hidden = topicErr
 		return t.run(ctx, byPartition[p])
 	})
@@ -117,7 +121,7 @@ type taking struct {
 	source *source
 	gate   *gate // shared by all partitions of the call
 
-	hiddenTopics error // the result of checkNoHiddenTopics, if source.hidden is set
+	topicACLs func() ([]cluster.ACLs, error) // asks the broker once for all partitions of the call
 
 	hasBatch atomic.Bool // the current batch has several groups, which all use the field source
 }
@@ -150,9 +154,6 @@ func (t *taking) run(ctx context.Context, ids []string) error {
 	err := t.source.catchUp(ctx)
 	if hidesLog(err) {
 		t.source.hidden, err = err, nil
-	}
-	if t.source.hidden != nil {
-		t.hiddenTopics = t.checkNoHiddenTopics(ctx)
 	}
 	if err == nil && !t.DryRun {
 		awaitWatcher(ctx, t.Watcher.Sync, ids[0], maxFirstRead)
