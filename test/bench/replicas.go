@@ -21,8 +21,8 @@ func (b *bench) replicasWithTLS() { b.compareChoices(true, kafkaAlone, onAllBrok
 type replicatedLoad struct {
 	name    string
 	clients [][]operation // by cluster
-	// bulkRate is set for a load that writes as much as it can. It is more bytes than all replicas write in a second.
-	// The latency of such a load would only measure the clients' queue.
+	// bulkRate is set for a load that writes as much as it can. It is an upper bound for the bytes that all replicas
+	// write in a second. The latency of such a load would only measure the clients' queue.
 	bulkRate float64
 }
 
