@@ -44,7 +44,9 @@ func (t *taking) checkNoHiddenTopics(ctx context.Context, id string) error {
 	if err != nil {
 		return fmt.Errorf("kcoord cannot tell whether ACLs hide some of its offsets (%w): run kcoord check, and try again", err)
 	}
-	hidden = slices.DeleteFunc(hidden, func(topic string) bool { return topic == entity.Topic(entity.Group) || topic == entity.Topic(entity.Txn) })
+	hidden = slices.DeleteFunc(hidden, func(topic string) bool {
+		return topic == entity.Topic(entity.Group) || topic == entity.Topic(entity.Txn)
+	})
 	if len(hidden) > 0 {
 		return errors.New(advice + "the topics " + table.FirstNames(hidden, 5))
 	}
