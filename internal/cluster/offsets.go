@@ -108,13 +108,6 @@ func CheckNoneHidden(ctx context.Context, broker kmsg.Requestor, id string, miss
 	return checkPartitions(ctx, broker, req)
 }
 
-// CheckNoHiddenTopics tests whether kcoord's account may see a group's offsets in a topic that has no ACLs of its own. If not, it
-// returns kerr.TopicAuthorizationFailed.
-func CheckNoHiddenTopics(ctx context.Context, b Brokers, id string) error {
-	unknown := []Offset{{Topic: RandomName()}}
-	return CheckNoneHidden(ctx, CoordinatorOf(b, entity.Name{Kind: entity.Group, ID: id}), id, unknown, IgnorePending)
-}
-
 // CheckNonePending fails with kerr.UnstableOffsetCommit if an open transaction has an offset for the group. It names all
 // partitions of the cluster, because a request for all offsets omits the partitions that have only a pending offset.
 func CheckNonePending(ctx context.Context, broker kmsg.Requestor, id string) error {

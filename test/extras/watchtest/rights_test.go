@@ -229,13 +229,19 @@ func TestPolls(t *testing.T) {
 	// A deletion would remove such offsets for good.
 	secured().Revoke(t, user)
 	secured().Grant(t, user, rig.OnGroup("*", read), rig.OnGroup("*", kmsg.ACLOperationDelete), rig.OnTopic(g.id, read))
-	out, err = n.Admin("groups", "delete", g.id, "--yes")
-	if err == nil {
-		t.Error("the deletion has succeeded")
+	expectRefusal := func(advice string) {
+		t.Helper()
+		out, err := n.Admin("groups", "delete", g.id, "--yes")
+		if err == nil {
+			t.Fatal("the deletion has succeeded")
+		}
+		rig.Expect(t, out, `warning: a restore may be incomplete.*\nkcoord: .*was not deleted, .*`+advice+`, or delete the group with kafka-consumer-groups\n$`)
+		g.expectOffset(5)
 	}
-	rig.Expect(t, out, `warning: a restore may be incomplete.*\nkcoord: .*was not deleted, .*Describe on all topics.*\n$`)
-	g.expectOffset(5)
+	expectRefusal("may describe all topics")
 	secured().Grant(t, user, rig.OnTopic("*", describe))
+	expectRefusal("Describe on the cluster")
+	secured().Grant(t, user, rig.OnCluster(describe))
 	run(t, n, "groups", "delete", g.id, "--yes")
 	g.restore(n)
 	g.expectOffset(5)

@@ -33,7 +33,7 @@ func (c comparison) run(ctx context.Context, copies []groupCopy) error {
 	for batch := range slices.Chunk(copies, groupsPerRead) {
 		var ready []*groupCopy
 		for i := range batch {
-			if c.pending != nil {
+			if c.pending != nil && batch[i].err == nil {
 				batch[i].err = c.pending.await(ctx, batch[i].plan.GetGroup(), progress)
 			}
 			if batch[i].err == nil {

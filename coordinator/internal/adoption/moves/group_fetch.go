@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,8 +11,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/group/state"
 	"github.com/kcoord/kcoord/internal/cluster"
 	"github.com/kcoord/kcoord/internal/cluster/topiclog"
-	"github.com/kcoord/kcoord/internal/model/entity"
-	"github.com/kcoord/kcoord/internal/text/table"
 )
 
 // errNoOffsetsTopic occurs in a new cluster, in some managed services, and with the embedded broker of `kcoord dev`.
@@ -26,32 +23,6 @@ func hidesLog(err error) bool {
 
 // fetchRisk is the risk of a take without the log.
 const fetchRisk = "kcoord may overlook transactional commits without a member, and topics that something other than an ACL hides"
-
-// checkNoHiddenTopics fails if the group's coordinator hides a topic from kcoord's account, because OffsetFetch silently omits the
-// offsets of such a topic. It ignores Kafka's two internal topics, for which applications commit no offsets.
-func (t *taking) checkNoHiddenTopics(ctx context.Context, id string) error {
-	const advice = "the broker may hide some of its offsets: change the ACLs so that kcoord's account may describe "
-	if err := cluster.CheckNoHiddenTopics(ctx, t.brokers(), id); errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return errors.New(advice + "all topics")
-	} else if err != nil {
-		return explainGroup(err)
-	}
-	var hidden []string
-	acls, err := t.topicACLs()
-	if err == nil {
-		hidden, err = cluster.HiddenTopics(ctx, t.coordinatorOf(id), acls)
-	}
-	if err != nil {
-		return fmt.Errorf("kcoord cannot tell whether ACLs hide some of its offsets (%w): run kcoord check, and try again", err)
-	}
-	hidden = slices.DeleteFunc(hidden, func(topic string) bool {
-		return topic == entity.Topic(entity.Group) || topic == entity.Topic(entity.Txn)
-	})
-	if len(hidden) > 0 {
-		return errors.New(advice + "the topics " + table.FirstNames(hidden, 5))
-	}
-	return nil
-}
 
 // describe is like lookUp. If the log is hidden, it fails for a group that fetchRecords cannot copy. It then also describes an empty
 // consumer group as a classic group, because members of both protocols can join an empty classic group.
@@ -81,15 +52,17 @@ func (t *taking) describe(ctx context.Context, id string, q cluster.Query) (clus
 // fetchRecords asks the broker's coordinator for the offsets of a group without members, and returns them as records. Their commit
 // times are unknown, so their retention begins again.
 func (t *taking) fetchRecords(ctx context.Context, id string, described cluster.Presence) (*state.Group, error) {
-	if err := t.checkNoHiddenTopics(ctx, id); err != nil {
-		return nil, err
-	}
 	var offsets []cluster.Offset
-	err := cluster.CheckNonePending(ctx, t.coordinatorOf(id), id) // first, so that no transaction can commit an offset after the fetch
+	err := cluster.CheckNoHiddenTopics(ctx, t.coordinatorOf(id), id, t.topicACLs)
+	if err == nil {
+		err = cluster.CheckNonePending(ctx, t.coordinatorOf(id), id) // before the fetch, so that no transaction can commit an offset after it
+	}
 	if err == nil {
 		offsets, err = cluster.FetchGroup(ctx, t.coordinatorOf(id), id, cluster.RequireStable)
 	}
 	switch {
+	case errors.Is(err, cluster.ErrHiddenOffsets):
+		return nil, err
 	case errors.Is(err, kerr.UnstableOffsetCommit):
 		return nil, notYet{errors.New("a producer has pending offsets in it: wait until its transaction ends")}
 	case err != nil:

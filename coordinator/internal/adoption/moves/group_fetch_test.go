@@ -44,7 +44,7 @@ func TestTakeWithoutTheLog(t *testing.T) {
 			w.changeBroker(func(b *clustertest.Broker) { b.Topics["secret"] = clustertest.Topic{Partitions: 1, IsHidden: true} })
 			w.expect(forceTake, "kcoord's account may describe the topics secret")
 			w.changeBroker(func(b *clustertest.Broker) { b.Refusals[kmsg.DescribeACLs] = kerr.ClusterAuthorizationFailed.Code })
-			w.expect(forceTake, "cannot tell whether ACLs hide some of its offsets")
+			w.expect(forceTake, "cannot read the ACLs: give its account Describe on the cluster")
 			w.expectOwner(w.broker, 7)
 		})
 		for _, isConsumer := range []bool{false, true} {

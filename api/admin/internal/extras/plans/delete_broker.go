@@ -3,6 +3,7 @@ package plans
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 
@@ -74,11 +75,14 @@ func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	defer cancel()
 	err := pl.verify(ctx, g.ID, planPatience)
 	if err == nil && n.Watcher().Status().Sampled != nil { // the watcher polls the broker, and polls miss the offsets of topics that ACLs hide from kcoord
-		err = cluster.CheckNoHiddenTopics(ctx, pl.Inspector.Brokers(), g.ID)
+		coordinator := cluster.CoordinatorOf(pl.Inspector.Brokers(), entity.Name{Kind: entity.Group, ID: g.ID})
+		err = cluster.CheckNoHiddenTopics(ctx, coordinator, g.ID, func() ([]cluster.ACLs, error) { return cluster.TopicACLs(ctx, coordinator) })
 	}
-	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		return status.Errorf(codes.FailedPrecondition,
-			"group %q was not deleted, because it may have offsets that kcoord cannot see or restore: give kcoord's account the right Describe on all topics, or delete it with kafka-consumer-groups", g.ID)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) { // the history has an offset in a topic that is hidden now
+		err = fmt.Errorf("%w: give kcoord's account Describe on all topics", cluster.ErrHiddenOffsets)
+	}
+	if errors.Is(err, cluster.ErrHiddenOffsets) {
+		return status.Errorf(codes.FailedPrecondition, "group %q was not deleted, because %v, or delete the group with kafka-consumer-groups", g.ID, err)
 	}
 	var saved []history.Change
 	if err == nil {
