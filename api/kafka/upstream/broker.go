@@ -180,6 +180,7 @@ func (b *Broker) run(ctx context.Context) {
 			b.versions.Store(resp)
 		}
 	}
+	l.onMetadata = b.topics.noteResponse
 	l.onConnect = func() {
 		b.topics.connections++
 		b.o.OnConnect()

@@ -34,13 +34,14 @@ type broker struct {
 	markers int16 // the highest version of WriteTxnMarkers
 	// producers is the answer to DescribeProducers by topic and partition, as "t-0"; nil: the broker does not know the
 	// request.
-	producers  map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
-	nodes      []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
-	throttle   time.Duration // how long a connection is not read after each response; set it before the first one
-	delay      time.Duration // how long it takes to respond
-	listDelay  time.Duration // how much longer a response about all topics takes
-	dropsDials bool          // a dial waits until its context ends
-	password   string        // empty: no SASL
+	producers     map[string][]kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+	nodes         []int32       // ids of the brokers in its Metadata, whose addresses are "node:ID"; nil: only itself
+	throttle      time.Duration // how long a connection is not read after each response; set it before the first one
+	delay         time.Duration // how long it takes to respond
+	metadataDelay time.Duration // how much longer each Metadata response takes
+	listDelay     time.Duration // how much longer a response about all topics takes
+	dropsDials    bool          // a dial waits until its context ends
+	password      string        // empty: no SASL
 
 	// mark returns the error code for a marker. Without it, WriteTxnMarkers gets an empty response.
 	mark func(m kmsg.WriteTxnMarkersRequestMarker, topic string, partition int32) int16
@@ -129,8 +130,11 @@ func (b *broker) serve(nc net.Conn) {
 		var delay time.Duration
 		b.with(func() {
 			delay = b.delay
-			if req, is := call.Request.(*kmsg.MetadataRequest); is && req.Topics == nil {
-				delay += b.listDelay
+			if req, is := call.Request.(*kmsg.MetadataRequest); is {
+				delay += b.metadataDelay
+				if req.Topics == nil {
+					delay += b.listDelay
+				}
 			}
 		})
 		time.Sleep(delay)

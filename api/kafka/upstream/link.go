@@ -30,6 +30,7 @@ type link struct {
 	dial            func(ctx context.Context) (net.Conn, error)
 	timeout         time.Duration
 	onVersions      func(*kmsg.ApiVersionsResponse) // called with each ApiVersions response
+	onMetadata      func(sentAt time.Time)          // called with each Metadata response; may be nil
 	await           func(context.Context) error     // must succeed before the link connects; may be nil
 	onConnect       func()                          // called after the login on a new connection; may be nil
 	check           func(Ask, Greeting) error       // must succeed after the login on a new connection; may be nil
@@ -140,9 +141,12 @@ func (l *link) metadata(ctx context.Context, names []string, ids [][16]byte) (*k
 		t.TopicID = id
 		req.Topics = append(req.Topics, t)
 	}
-	resp := req.ResponseKind().(*kmsg.MetadataResponse)
+	resp, sentAt := req.ResponseKind().(*kmsg.MetadataResponse), time.Now()
 	if err := l.ask(ctx, req, resp); err != nil {
 		return nil, err
+	}
+	if l.onMetadata != nil {
+		l.onMetadata(sentAt)
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		l.moveOn()

@@ -1,7 +1,6 @@
 package upstream
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,11 +15,7 @@ func TestNewIDWithSilentNeighbours(t *testing.T) {
 		var log strings.Builder
 		up := f[1].open(t, Options{Addr: "node:1", DialTo: f.dial, Log: zerolog.New(&log)})
 		<-up.Ready()
-		verify := func(name string) error {
-			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
-			defer cancel()
-			return up.Topics().Verify(ctx, []string{name})
-		}
+		verify := func(name string) error { return up.Topics().Verify(t.Context(), []string{name}) }
 		silenceNeighbours := func(is bool) {
 			f[2].with(func() { f[2].dropsDials = is })
 			f[3].with(func() { f[3].dropsDials = is })

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/kcoord/kcoord/internal/cluster"
 )
 
 const (
-	// maxNamed limits how many topics one request names. A request with 20,000 names that do not exist can keep a Kafka broker
-	// busy for half a minute, because the broker puts them into a hash table in which similar names collide.
-	maxNamed = 300
+	maxNamed = cluster.MaxNamedTopics
 	// maxListAge limits the age of the cached list of all topics. That list answers questions about more than maxNamed topics.
 	maxListAge = time.Second
 	// listPauses limits the broker's load from questions about all topics. After a refresh, kcoord reuses the list of all topics
@@ -37,13 +37,9 @@ type question struct {
 // Ask waits at most Options.Timeout, even if a broker hangs, because a client's heartbeats wait behind the request that calls
 // Ask.
 func (t *Topics) Ask(ctx context.Context, names []string, ids [][16]byte) error {
-	return t.ask(ctx, &question{names: names, ids: ids})
-}
-
-func (t *Topics) ask(ctx context.Context, q *question) error {
 	ctx, cancel := context.WithTimeout(ctx, t.b.o.Timeout)
 	defer cancel()
-	return t.await(ctx, t.b.questions, q)
+	return t.await(ctx, t.b.questions, &question{names: names, ids: ids})
 }
 
 // await passes a question to Broker.run or Broker.answerHedges, and waits for the answer.
@@ -52,7 +48,7 @@ func (t *Topics) await(ctx context.Context, to chan<- *question, q *question) er
 	select {
 	case to <- q:
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
+		return fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(ctx))
 	case <-t.b.done:
 		return ErrUnavailable
 	}
@@ -60,7 +56,7 @@ func (t *Topics) await(ctx context.Context, to chan<- *question, q *question) er
 	case err := <-q.done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", ErrUnavailable, ctx.Err())
+		return fmt.Errorf("%w: %w", ErrUnavailable, context.Cause(ctx))
 	case <-t.b.done:
 		return ErrUnavailable
 	}

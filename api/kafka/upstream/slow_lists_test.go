@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -39,10 +40,7 @@ func (w waitWorld) serveFor(d time.Duration) (waited time.Duration) {
 	w.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(330 * time.Millisecond) {
 		began := time.Now()
-		ctx, cancel := context.WithTimeout(w.Context(), 2500*time.Millisecond)
-		err := w.up.Topics().Verify(ctx, []string{"a"})
-		cancel()
-		if err != nil || w.up.Topics().IsSilent() {
+		if err := w.up.Topics().Verify(w.Context(), []string{"a"}); err != nil || w.up.Topics().IsSilent() {
 			w.Fatalf("a consumer waits: %v, %v", err, w.up.Down())
 		}
 		waited += time.Since(began)
@@ -85,6 +83,35 @@ func TestNoClientWaitsForSlowLists(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestSlowBrokersOnlyDelayClients(t *testing.T) {
+	for _, delay := range []time.Duration{1300 * time.Millisecond, 2 * time.Second} {
+		for name, c := range map[string]struct {
+			brokers   int32
+			isGateway bool
+		}{"sidecar": {1, false}, "gateway of one": {1, true}, "gateway of three": {3, true}} {
+			t.Run(fmt.Sprint(name, ", ", delay), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := openWaitWorld(t, twoTopics(c.brokers), c.isGateway)
+					w.fleet.each(func(b *broker) { b.metadataDelay = delay })
+					time.Sleep(5 * time.Second) // the first slow refresh also waits for a list
+					w.serveFor(50 * time.Second)
+				})
+			})
+		}
+	}
+}
+
+func TestSilentBrokerEndsTheWaitInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := openWaitWorld(t, twoTopics(1), false)
+		w.fleet[1].with(func() { w.fleet[1].hangs = true })
+		began := time.Now()
+		if err := w.up.Topics().Verify(t.Context(), []string{"a"}); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != verifyWait {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+	})
 }
 
 func TestSlowListsStillShowChanges(t *testing.T) {

@@ -17,7 +17,7 @@ var errUnchanged = errors.New("upstream: other brokers show the same topic ids a
 // same topic ids as the view.
 func (t *Topics) askHedged(ctx context.Context, names []string) error {
 	if !t.b.gateway() || slices.ContainsFunc(names, t.IsMissing) { // do not hedge for a missing topic: a broker that lags may still show it
-		return t.ask(ctx, &question{names: names, needsAgreement: true})
+		return t.await(ctx, t.b.questions, &question{names: names, needsAgreement: true})
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -27,8 +27,8 @@ func (t *Topics) askHedged(ctx context.Context, names []string) error {
 		}
 	})
 	defer hedge.Stop()
-	err := t.ask(ctx, &question{names: names, needsAgreement: true})
-	if errors.Is(err, context.Canceled) && errors.Is(context.Cause(ctx), errUnchanged) {
+	err := t.await(ctx, t.b.questions, &question{names: names, needsAgreement: true})
+	if errors.Is(err, errUnchanged) {
 		return nil
 	}
 	return err

@@ -15,26 +15,60 @@ import (
 // ms, because Kafka's controller waits that long before each write.
 const verifiedFor = 20 * time.Millisecond
 
+// verifyWait is how long Verify waits for the brokers. It must be long enough that a slow broker delays a fetch instead of
+// failing it, because some libraries retry an error for less than a second. It must not be much longer, because heartbeats wait
+// behind the request, and a session may be as short as 6 s.
+const verifyWait = 2500 * time.Millisecond
+
 // verification is the state of Verify. Topics.mu guards it.
 type verification struct {
 	askedAt     map[string]time.Time // when the latest successful request for each topic name began; each refresh clears the map
 	silentSince time.Time            // the first timeout since the latest answer, or zero
 	timedOutAt  time.Time            // the latest timeout
+	slowAt      time.Time            // when the latest slow response arrived
 	isSuspended bool                 // the brokers hang, so Verify fails at once until a broker answers again
 }
 
 var errSilent = fmt.Errorf("%w: the latest question has got no answer", ErrUnavailable)
 
 // Verify asks the brokers whether topics still have the ids that the view shows. If a topic was deleted and created again, Verify
-// waits until OnDeleted has succeeded and the view has the new id. It fails if the context ends first, if the brokers disagree,
-// or if no broker describes the topics.
+// waits until OnDeleted has succeeded and the view has the new id. It fails if the brokers disagree, or if no broker describes the
+// topics in time.
 func (t *Topics) Verify(ctx context.Context, names []string) error {
+	ctx, cancel := t.withVerifyWait(ctx)
+	defer cancel()
 	for chunk := range slices.Chunk(names, maxNamed) {
 		if err := t.verify(ctx, chunk); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// withVerifyWait returns a context that ends after verifyWait. It lasts twice as long if a slow response arrives meanwhile,
+// because the question had to wait for that response. Otherwise every retry would fail in the same way.
+func (t *Topics) withVerifyWait(ctx context.Context) (context.Context, func()) {
+	began := time.Now()
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(verifyWait, func() {
+		t.mu.RLock()
+		isSlow := t.verification.slowAt.After(began)
+		t.mu.RUnlock()
+		if isSlow {
+			_ = wait.Sleep(ctx, verifyWait) // ends early when Verify returns
+		}
+		cancel(context.DeadlineExceeded)
+	})
+	return ctx, func() { timer.Stop(); cancel(nil) }
+}
+
+// noteResponse is called with each Metadata response on the link that the questions share.
+func (t *Topics) noteResponse(sentAt time.Time) {
+	if time.Since(sentAt) >= slowList {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.verification.slowAt = time.Now()
+	}
 }
 
 func (t *Topics) verify(ctx context.Context, names []string) error {

@@ -298,10 +298,16 @@ func TestOffsetsWithSlowBroker(t *testing.T) {
 		answerAfter(w, 0)
 		time.Sleep(2 * time.Second) // until the broker has sent all answers
 	})
-	runWithOffsets(t, "a late answer ends the doubt", 1, func(w *offsetsWorld) {
+	runWithOffsets(t, "a fetch waits behind another question", 1, func(w *offsetsWorld) {
 		answerAfter(w, 2*time.Second)
-		go w.topics.Ask(w.Context(), []string{"other"}, nil) // the fetch waits behind this question
+		go w.topics.Ask(w.Context(), []string{"other"}, nil)
 		synctest.Wait()
+		w.expect(0, 10)
+		answerAfter(w, 0)
+		time.Sleep(2 * time.Second)
+	})
+	runWithOffsets(t, "a late answer ends the doubt", 1, func(w *offsetsWorld) {
+		answerAfter(w, verifyWait+200*time.Millisecond)
 		w.expectRetry(w.fetch(0))
 		answerAfter(w, 0)
 		time.Sleep(2 * time.Second)

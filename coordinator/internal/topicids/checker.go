@@ -39,7 +39,7 @@ type Topics interface {
 	AskID(ctx context.Context, name string) ([16]byte, error)
 	// IDs returns the ids of all topics by name. They may come from a broker that lags.
 	IDs(ctx context.Context) (map[string][16]byte, error)
-	// Verify brings the results of ID up to date. It fails if the brokers do not answer, or disagree.
+	// Verify brings the results of ID up to date. It fails if the brokers disagree, or do not answer within a few seconds.
 	Verify(ctx context.Context, names []string) error
 	// IsSilent reports whether the brokers are currently not answering. It returns at once.
 	IsSilent() bool

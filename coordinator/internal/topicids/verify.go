@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,11 +15,6 @@ import (
 	"github.com/kcoord/kcoord/coordinator/internal/shards"
 	"github.com/kcoord/kcoord/coordinator/shard"
 )
-
-// brokerWait is how long Verify waits for the brokers. It must be long enough that a slow broker delays a fetch instead of
-// failing it, because some libraries retry an error for less than a second. It must not be much longer, because heartbeats wait
-// behind the request, and a session may be as short as 6 s.
-const brokerWait = 2500 * time.Millisecond
 
 // These are the first versions of OffsetCommit and TxnOffsetCommit in which the client sends topic ids.
 const firstCommitByID, firstTxnCommitByID = 10, 6
@@ -77,7 +71,7 @@ func (c *Checker) verifyNames(req group.Request, names []string) error {
 	return nil
 }
 
-// topicsAtOnce is the number of topics that the brokers must confirm within brokerWait. Without a limit, a large request could
+// topicsAtOnce is the number of topics that the brokers must confirm in one call of Topics.Verify. Without a limit, a large request could
 // time out at healthy brokers, and other requests would then take them for silent.
 const topicsAtOnce = 300
 
@@ -113,9 +107,7 @@ func (c *Checker) askBrokers(names []string, verified group.VerifiedTopics) erro
 	if !slices.ContainsFunc(names, needsQuestion) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), brokerWait)
-	defer cancel()
-	if err := c.o.Topics.Verify(ctx, names); err != nil || verified == nil {
+	if err := c.o.Topics.Verify(context.Background(), names); err != nil || verified == nil {
 		return err
 	}
 	for _, name := range names {
