@@ -46,6 +46,7 @@ func TestImportReadsGroupsInBatches(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	copies[9].err = errors.New("an earlier step has failed")
 	var fetches atomic.Int32
 	fake.ControlKey(kmsg.OffsetFetch.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		fetches.Add(1)
@@ -57,7 +58,7 @@ func TestImportReadsGroupsInBatches(t *testing.T) {
 	}
 	for i, one := range copies {
 		changes := one.plan.GetChanges()
-		if isCopied := len(changes) == 1 && changes[0].GetNew() == int64(i); isCopied == (i == 7) || isCopied != (one.err == nil) {
+		if isCopied := len(changes) == 1 && changes[0].GetNew() == int64(i); isCopied == (i == 7 || i == 9) || isCopied != (one.err == nil) {
 			t.Errorf("group %d has the changes %v, and the error %v", i, changes, one.err)
 		}
 	}
