@@ -104,14 +104,19 @@ func TestSlowBrokersOnlyDelayClients(t *testing.T) {
 }
 
 func TestSilentBrokerEndsTheWaitInTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := openWaitWorld(t, twoTopics(1), false)
-		w.fleet[1].with(func() { w.fleet[1].hangs = true })
-		began := time.Now()
-		if err := w.up.Topics().Verify(t.Context(), []string{"a"}); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != verifyWait {
-			t.Errorf("got %v after %v", err, time.Since(began))
-		}
-	})
+	for lastResponse, want := range map[time.Duration]time.Duration{100 * time.Millisecond: verifyWait, 2200 * time.Millisecond: 2 * verifyWait} {
+		synctest.Test(t, func(t *testing.T) {
+			w := openWaitWorld(t, twoTopics(1), false)
+			w.fleet.each(func(b *broker) { b.metadataDelay = lastResponse })
+			go w.up.Topics().Ask(t.Context(), []string{"other"}, nil)
+			synctest.Wait()
+			w.fleet.each(func(b *broker) { b.hangs = true })
+			began := time.Now()
+			if err := w.up.Topics().Verify(t.Context(), []string{"a"}); !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != want {
+				t.Errorf("got %v after %v, want a timeout after %v", err, time.Since(began), want)
+			}
+		})
+	}
 }
 
 func TestSlowListsStillShowChanges(t *testing.T) {
