@@ -19,7 +19,7 @@ import (
 const MaxNamedTopics = 300
 
 // ErrHiddenOffsets means that ACLs may hide some of a group's offsets from kcoord's account. The error ends with advice.
-var ErrHiddenOffsets = errors.New("the broker may hide some of its offsets")
+var ErrHiddenOffsets = errors.New("the broker may hide some offsets of the group")
 
 // TopicACLs returns the ACLs of all topics. A broker without an authorizer has none.
 func TopicACLs(ctx context.Context, broker kmsg.Requestor) ([]ACLs, error) {
@@ -43,17 +43,17 @@ func CheckNoHiddenTopics(ctx context.Context, coordinator kmsg.Requestor, id str
 	}
 	acls, err := topicACLs()
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return fmt.Errorf("%w, and kcoord cannot read the ACLs: give its account Describe on the cluster", ErrHiddenOffsets)
+		return fmt.Errorf("%w, and kcoord cannot read the ACLs: give kcoord's account Describe on the cluster", ErrHiddenOffsets)
 	}
 	var hidden []string
 	if err == nil {
 		hidden, err = hiddenTopics(ctx, coordinator, acls)
 	}
 	if err != nil {
-		return fmt.Errorf("kcoord cannot tell whether ACLs hide some of its offsets: %w", err)
+		return fmt.Errorf("checking whether ACLs hide some offsets: %w", err)
 	}
 	if len(hidden) > 0 {
-		return fmt.Errorf("%w: %s the topics %s", ErrHiddenOffsets, advice, table.FirstNames(hidden, 5))
+		return fmt.Errorf("%w: %s all topics, including %s", ErrHiddenOffsets, advice, table.FirstNames(hidden, 5))
 	}
 	return nil
 }

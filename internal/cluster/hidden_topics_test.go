@@ -67,7 +67,7 @@ func TestCheckNoHiddenTopics(t *testing.T) {
 		"nothing is hidden":               {},
 		"only internal topics are hidden": {broker: aclBroker{denied: []string{"__"}}},
 		"there is no authorizer":          {broker: aclBroker{aclCode: kerr.SecurityDisabled.Code}},
-		"a name and a prefix are hidden":  {aclBroker{denied: []string{"secret", "pay-"}}, "may describe the topics pay-*, secret"},
+		"a name and a prefix are hidden":  {aclBroker{denied: []string{"secret", "pay-"}}, "may describe all topics, including pay-*, secret"},
 		"topics without ACLs are hidden":  {aclBroker{denied: []string{""}}, "may describe all topics"},
 		"the ACLs are hidden":             {aclBroker{aclCode: kerr.ClusterAuthorizationFailed.Code}, "Describe on the cluster"},
 		"a response lacks a topic":        {aclBroker{omitted: "t700"}, "lacks the topics t700"},

@@ -76,7 +76,8 @@ func TestPrintedCommands(t *testing.T) {
 		t.Errorf("the check has passed without rights:\n%s", out)
 	}
 	expectWarnings(t, out, "^FAIL.*Read on __consumer_offsets", "Describe on all groups", "Describe on all topics", "Read on all topics",
-		"DescribeConfigs on the cluster", "DescribeConfigs on all topics", "Describe on all transactional ids", "Read on all groups", "Delete on all groups")
+		"DescribeConfigs on the cluster", "DescribeConfigs on all topics", "Describe on all transactional ids", "Read on all groups", "Delete on all groups",
+		"Describe on the cluster")
 	n.Start()
 	rig.Retry(t, "the warning of /readyz", func() error { return readiness(n, "^ok, but .*kcoord check --watch") })
 	rig.Expect(t, refusal(t, n, "groups", "list"), "groups are unknown: .*kcoord check --watch")
@@ -195,6 +196,7 @@ func TestPolls(t *testing.T) {
 	out, err := checkWatch(t, n)
 	rig.Check(t, err)
 	rig.Expect(t, out, `WARN +kcoord's account lacks Read on __consumer_offsets`)
+	rig.Expect(t, out, `WARN +kcoord's account lacks Describe on the cluster`)
 	n.Start()
 	rig.Expect(t, strings.Join(g.history(n).GetWarnings(), "\n"), "is sampled")
 	g.reset(20)
@@ -228,17 +230,20 @@ func TestPolls(t *testing.T) {
 
 	// A deletion would remove such offsets for good.
 	secured().Revoke(t, user)
-	secured().Grant(t, user, rig.OnGroup("*", read), rig.OnGroup("*", kmsg.ACLOperationDelete), rig.OnTopic(g.id, read))
-	expectRefusal := func(advice string) {
+	secured().Grant(t, user, rig.OnGroup("*", read), rig.OnGroup("*", kmsg.ACLOperationDelete))
+	expectRefusal := func(advice string) (output string) {
 		t.Helper()
 		out, err := n.Admin("groups", "delete", g.id, "--yes")
 		if err == nil {
 			t.Fatal("the deletion has succeeded")
 		}
-		rig.Expect(t, out, `warning: a restore may be incomplete.*\nkcoord: .*was not deleted, .*`+advice+`, or delete the group with kafka-consumer-groups\n$`)
+		rig.Expect(t, out, `kcoord: .*was not deleted, .*`+advice+`, or delete the group with kafka-consumer-groups\n$`)
 		g.expectOffset(5)
+		return out
 	}
-	expectRefusal("may describe all topics")
+	expectRefusal("may describe all topics") // the history has an offset in a hidden topic
+	secured().Grant(t, user, rig.OnTopic(g.id, read))
+	rig.Expect(t, expectRefusal("may describe all topics"), `warning: a restore may be incomplete.*\nkcoord: .*was not deleted`)
 	secured().Grant(t, user, rig.OnTopic("*", describe))
 	expectRefusal("Describe on the cluster")
 	secured().Grant(t, user, rig.OnCluster(describe))

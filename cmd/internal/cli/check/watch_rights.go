@@ -28,7 +28,7 @@ func (c *checker) watchRights(ctx context.Context) {
 	scope := func(s Scope) func() (Coverage, error) { return func() (Coverage, error) { return s.cover(b) } }
 	groups, groupsErr := DescribeGroups.cover(b)
 	topics, topicsErr := DescribeTopics.cover(b)
-	c.exactHistory(ctx, groups.HasDefault && topics.HasDefault)
+	isExact := c.exactHistory(ctx, groups.HasDefault && topics.HasDefault)
 	rights := []watchRight{
 		{"Describe", allGroups, "list, describe and poll groups, and make plans", func() (Coverage, error) { return groups, groupsErr }},
 		{"Describe", allTopics, "show and poll offsets, compute the lag, and make plans", func() (Coverage, error) { return topics, topicsErr }},
@@ -38,6 +38,9 @@ func (c *checker) watchRights(ctx context.Context) {
 		{"Describe", allTxns, "show the broker's open transactions", scope(describeTxns)},
 		{"Read", allGroups, "apply plans that set offsets, such as an undo", scope(readGroups)},
 		{"Delete", allGroups, "apply plans that delete offsets", scope(deleteGroups)},
+	}
+	if !isExact {
+		rights = append(rights, watchRight{"Describe", theCluster, "delete groups while it polls", c.coverACLs})
 	}
 	for _, r := range rights {
 		switch has, err := r.cover(); {
@@ -57,8 +60,8 @@ func (c *checker) watchRights(ctx context.Context) {
 	}
 }
 
-// exactHistory checks that kcoord can read __consumer_offsets.
-func (c *checker) exactHistory(ctx context.Context, mayPoll bool) {
+// exactHistory checks that kcoord can read __consumer_offsets, and reports whether it can.
+func (c *checker) exactHistory(ctx context.Context, mayPoll bool) bool {
 	level, result := Warn, "So kcoord polls the groups, and their history is sampled."
 	if !mayPoll {
 		level, result = Fail, "kcoord cannot poll all groups either, because that needs Describe on all groups and topics."
@@ -66,19 +69,22 @@ func (c *checker) exactHistory(ctx context.Context, mayPoll bool) {
 	if address := c.advertisedKcoord(ctx); address != "" {
 		c.add(level, "A kcoord sidecar or gateway answers on %s, and %s lacks the state of its groups. %s "+
 			"For the exact history, use the page and the admin API of that kcoord.", address, offsetsTopic, result)
-		return
+		return false
 	}
 	switch err := c.fetchOffsetsTopic(); {
 	case err == nil:
 		c.add(OK, "Read on %s lets kcoord keep an exact history, also of the time before its first start.", offsetsTopic)
+		return true
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		c.add(level, "kcoord's account lacks Read on %s. It needs this right to keep an exact history. %s", offsetsTopic, result)
 		c.addGrant("Read", "--topic "+offsetsTopic)
 	case errors.Is(err, kerr.UnknownTopicOrPartition) && c.hasNoGroups(ctx):
 		c.add(OK, "Read on %s lets kcoord keep an exact history. The brokers create this topic with their first group.", offsetsTopic)
+		return true
 	default:
 		c.add(level, "The broker does not serve %s: %s. %s", offsetsTopic, ShortError(err), result)
 	}
+	return false
 }
 
 func (c *checker) hasNoGroups(ctx context.Context) bool {
@@ -108,6 +114,18 @@ func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverag
 			err = kerr.ErrorForCode(r.ErrorCode)
 		}
 		return Coverage{}, cmp.Or(err, access.ErrUndecided)
+	}
+}
+
+// coverACLs tests the right to read the ACLs.
+func (c *checker) coverACLs() (Coverage, error) {
+	switch _, err := cluster.ListACLs(anyVersion{c.conn}.Ask, 1, kmsg.ACLResourceTypeTopic); {
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return Coverage{}, nil
+	case err == nil, errors.Is(err, kerr.SecurityDisabled), errors.Is(err, cluster.ErrUnsupported):
+		return Coverage{HasDefault: true}, nil
+	default:
+		return Coverage{}, err
 	}
 }
 

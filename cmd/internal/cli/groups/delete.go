@@ -89,7 +89,7 @@ func warnOfHistory(ctx context.Context, a *cli.AdminFlags, groups []*adminpb.Des
 	return a.CallAPI(ctx, func(ctx context.Context, api cli.API) error {
 		resp, err := api.ListGroupEvents(ctx, &adminpb.ListGroupEventsRequest{Group: groups[i].GetGroup(), Kinds: []string{"progress"}, Limit: 1})
 		if isExact := err == nil && len(resp.GetWarnings()) == 0; !isExact { // after an error, only warn: the request that deletes the groups makes its own checks
-			cli.PrintWarnings([]string{"a restore may be incomplete: unless kcoord reads __consumer_offsets, it cannot notice topics that something other than an ACL hides"})
+			cli.PrintWarnings([]string{"a restore may be incomplete: while kcoord polls the groups, it overlooks topics that the broker hides by other rules than ACLs, such as an IAM policy"})
 		}
 		return nil
 	})

@@ -35,16 +35,16 @@ func TestTakeWithoutTheLog(t *testing.T) {
 				}
 				return nil
 			})
-			w.expect(forceTake, "refused: the broker may hide some of its offsets")
+			w.expect(forceTake, "refused: the broker may hide some offsets")
 			w.expectOwner(w.broker, 7)
 		})
 		inWorld(t, name+"/an ACL hides one topic", func(w *world) {
 			w.must(outsider("g").commit(w.broker, 7))
 			w.changeBroker(hide)
 			w.changeBroker(func(b *clustertest.Broker) { b.Topics["secret"] = clustertest.Topic{Partitions: 1, IsHidden: true} })
-			w.expect(forceTake, "kcoord's account may describe the topics secret")
+			w.expect(forceTake, "kcoord's account may describe all topics, including secret")
 			w.changeBroker(func(b *clustertest.Broker) { b.Refusals[kmsg.DescribeACLs] = kerr.ClusterAuthorizationFailed.Code })
-			w.expect(forceTake, "cannot read the ACLs: give its account Describe on the cluster")
+			w.expect(forceTake, "cannot read the ACLs: give kcoord's account Describe on the cluster")
 			w.expectOwner(w.broker, 7)
 		})
 		for _, isConsumer := range []bool{false, true} {

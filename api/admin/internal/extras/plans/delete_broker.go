@@ -1,9 +1,9 @@
 package plans
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 
@@ -74,15 +74,13 @@ func (pl *Planner) saveOffsets(ctx context.Context, g *inspect.Group) error {
 	ctx, cancel := context.WithTimeout(ctx, planPatience)
 	defer cancel()
 	err := pl.verify(ctx, g.ID, planPatience)
-	if err == nil && n.Watcher().Status().Sampled != nil { // the watcher polls the broker, and polls miss the offsets of topics that ACLs hide from kcoord
+	if n.Watcher().Status().Sampled != nil { // the watcher polls the broker, and polls miss the offsets of topics that ACLs hide from kcoord
 		coordinator := cluster.CoordinatorOf(pl.Inspector.Brokers(), entity.Name{Kind: entity.Group, ID: g.ID})
-		err = cluster.CheckNoHiddenTopics(ctx, coordinator, g.ID, func() ([]cluster.ACLs, error) { return cluster.TopicACLs(ctx, coordinator) })
-	}
-	if errors.Is(err, kerr.TopicAuthorizationFailed) { // the history has an offset in a topic that is hidden now
-		err = fmt.Errorf("%w: give kcoord's account Describe on all topics", cluster.ErrHiddenOffsets)
-	}
-	if errors.Is(err, cluster.ErrHiddenOffsets) {
-		return status.Errorf(codes.FailedPrecondition, "group %q was not deleted, because %v, or delete the group with kafka-consumer-groups", g.ID, err)
+		checkErr := cluster.CheckNoHiddenTopics(ctx, coordinator, g.ID, func() ([]cluster.ACLs, error) { return cluster.TopicACLs(ctx, coordinator) })
+		if errors.Is(checkErr, cluster.ErrHiddenOffsets) { // this can also be why verify has failed, and its advice is better
+			return status.Errorf(codes.FailedPrecondition, "group %q was not deleted, because %v, or delete the group with kafka-consumer-groups", g.ID, checkErr)
+		}
+		err = cmp.Or(err, checkErr)
 	}
 	var saved []history.Change
 	if err == nil {
