@@ -82,8 +82,6 @@
 //	kafka-python   In TestRestores, its consumer may exit      poll can raise an error while all brokers refuse connections
 //	librdkafka     Its loop repeats committed()                The call fails with NOT_COORDINATOR after the coordinator has moved
 //	aiokafka       A rebalance waits for the transaction       It does not wait for pending offsets, and would repeat records
-//	franz-go       Its loop creates a new client if End        It gives up after two failed lookups in a row: see
-//	               fails to dial within 20 s                   TestFranzGoGivesUpWithKafkaAlone
 //	kafka-go       Its loop repeats each request               The library repeats none
 //	sarama         It repeats Consume, commits and aborts      The library returns errors that a client may retry
 //

@@ -3,6 +3,7 @@
 package survival
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -12,17 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/kcoord/kcoord/test/helpers/apps"
 	"github.com/kcoord/kcoord/test/helpers/rig"
 )
-
-// TestFranzGoGivesUpWithKafkaAlone is the evidence for franz-go's tolerance. If it fails, that tolerance may be obsolete.
-func TestFranzGoGivesUpWithKafkaAlone(t *testing.T) {
-	s := startWorkload(t, kafkaAlone, 1, "^$")
-	if early, _ := s.commitAfter(s.victimBroker().Kill); early == 0 {
-		t.Error("no producer has given up")
-	}
-}
 
 // TestFranzGoFindsAMovedBroker kills the gateway that has the port of the coordinating broker. Nothing but kcoord's answers makes
 // the producers refresh their Metadata.
@@ -32,10 +24,7 @@ func TestFranzGoFindsAMovedBroker(t *testing.T) {
 	rig.Check(t, found.Err)
 	for _, n := range s.Kcoord.Nodes {
 		if strings.Contains(n.Settings["gateway.listen"], fmt.Sprint(found.Host, ":", found.Port)) {
-			// By chance, about a fifth give up early, and a rare one uses up its retries. Without kcoord's help, more than half do the latter.
-			if early, late := s.commitAfter(n.Kill); early > producerCount/2 || late > producerCount/20 {
-				t.Errorf("of %d producers, %d have given up early, and %d later", producerCount, early, late)
-			}
+			s.commitAfter(n.Kill)
 			return
 		}
 	}
@@ -44,9 +33,8 @@ func TestFranzGoFindsAMovedBroker(t *testing.T) {
 
 const producerCount = 100
 
-// commitAfter opens the transactions of many producers, and commits them just after a crash. It returns how many producers give
-// up early, and how many fail in another way.
-func (s *workload) commitAfter(crash func()) (early, late int) {
+// commitAfter opens the transactions of many producers, and commits them just after a crash. Each commit must succeed.
+func (s *workload) commitAfter(crash func()) {
 	var producers []*kgo.Client
 	for i := range producerCount {
 		name := fmt.Sprint(i, ".copy")
@@ -59,24 +47,15 @@ func (s *workload) commitAfter(crash func()) (early, late int) {
 		producers = append(producers, p)
 	}
 	crash()
+	ctx, cancel := context.WithTimeout(s.t.Context(), hangLimit) // franz-go repeats EndTxn without a limit
+	defer cancel()
 	var wg sync.WaitGroup
-	errs, took := make([]error, producerCount), make([]time.Duration, producerCount)
 	for i, p := range producers {
 		wg.Go(func() {
-			began := time.Now()
-			errs[i] = p.EndTransaction(s.t.Context(), kgo.TryCommit)
-			took[i] = time.Since(began)
+			if err := p.EndTransaction(ctx, kgo.TryCommit); err != nil {
+				s.t.Errorf("producer %d: %v", i, err)
+			}
 		})
 	}
 	wg.Wait()
-	for i, err := range errs {
-		if apps.FranzGaveUpEarly(err, took[i]) {
-			early++
-		} else if err != nil {
-			late++
-			s.logf("producer %d fails after %.0f s: %v", i, took[i].Seconds(), err)
-		}
-	}
-	s.logf("%d of %d producers have given up early", early, producerCount)
-	return early, late
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -28,11 +26,7 @@ func runFranz(ctx context.Context, a App) error {
 	if a.Kind == Copy {
 		id := cmp.Or(a.Settings["producer.transactional.id"], a.Name)
 		options = append(options, kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		for {
-			if err := franzCopy(ctx, a.Output, options); !errors.Is(err, errNeedsNewClient) {
-				return err
-			}
-		}
+		return franzCopy(ctx, a.Output, options)
 	}
 	client, err := kgo.NewClient(rig.Protocol(a.Kind).Franz(append(options, kgo.DisableAutoCommit())...)...)
 	if err != nil {
@@ -63,15 +57,6 @@ func printFetches(fetches kgo.Fetches) []*kgo.Record {
 	return fetches.Records()
 }
 
-var errNeedsNewClient = errors.New("the client has given up early")
-
-// FranzGaveUpEarly reports whether a call of franz-go has failed to dial long before the end of its 30 s for retries. It does so
-// after two failed lookups in a row, also with Kafka alone. A client that keeps dialing an outdated address fails later.
-func FranzGaveUpEarly(err error, took time.Duration) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" && took < 20*time.Second
-}
-
 // franzCopy ends after each error of Begin and End, because franz-go documents them as final for the client.
 func franzCopy(ctx context.Context, output string, options []kgo.Opt) error {
 	session, err := kgo.NewGroupTransactSession(options...)
@@ -97,12 +82,7 @@ func franzCopy(ctx context.Context, output string, options []kgo.Opt) error {
 		if err != nil {
 			fmt.Println("error:", err)
 		}
-		began := time.Now()
 		hasCommitted, err := session.End(ctx, err == nil)
-		if FranzGaveUpEarly(err, time.Since(began)) {
-			fmt.Println("error:", err)
-			return errNeedsNewClient
-		}
 		if err != nil {
 			return err
 		}
