@@ -180,6 +180,9 @@ func (c *directConn) checkRefusals() error {
 		return errMisdirected
 	case !hasLeader && c.workarounds.ShouldCloseLeaderless(time.Now()):
 		return errLeaderless
+	case !hasLeader:
+		role := c.role
+		c.workarounds.CloseLeaderlessLater(func() bool { return c.srv.latestRole() == role && c.awaitsRequest() }, func() { c.close(errLeaderless) })
 	}
 	return nil
 }

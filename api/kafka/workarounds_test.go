@@ -401,6 +401,18 @@ func clientWithoutLeader(t *testing.T) (*Server, bool) {
 	return s.srv, c.isCutOff()
 }
 
+// TestWaitingProducerLeavesNodeWithoutLeader has a producer that has not yet repeated its refused record.
+func TestWaitingProducerLeavesNodeWithoutLeader(t *testing.T) {
+	t.Parallel()
+	s, _ := newQuorumServer(t)
+	c := greeted(s.client())
+	withEachConn(s.srv, func(w *workarounds.Conn) { w.NoteError(kerr.NotEnoughReplicas.Code) })
+	do[*kmsg.HeartbeatResponse](c, 3, heartbeatOf("g"))
+	if _, _, err := c.raw(); err == nil || os.IsTimeout(err) {
+		t.Errorf("the connection stays open: %v", err)
+	}
+}
+
 func fetchAtFollower(t *testing.T) (*Server, bool) {
 	s, q := newQuorumServer(t)
 	q.follow()

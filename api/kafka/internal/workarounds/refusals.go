@@ -18,6 +18,7 @@ const (
 // refusals tracks the error responses that this node has sent on a connection since the node's role last changed.
 type refusals struct {
 	hasRedirect, hasRefusal atomic.Bool // set by NoteError, and cleared by ShouldCloseMisdirected and ShouldCloseLeaderless
+	hasRefusedRecord        atomic.Bool // set by NoteError, and cleared by CloseLeaderlessLater
 
 	redirects int
 	since     time.Time
@@ -29,7 +30,10 @@ func (c *Conn) NoteError(code int16) {
 	case kerr.NotCoordinator.Code:
 		c.refusals.hasRedirect.Store(true)
 		c.refusals.hasRefusal.Store(true)
-	case kerr.CoordinatorNotAvailable.Code, kerr.NotEnoughReplicas.Code:
+	case kerr.CoordinatorNotAvailable.Code:
+		c.refusals.hasRefusal.Store(true)
+	case kerr.NotEnoughReplicas.Code:
+		c.refusals.hasRefusedRecord.Store(true)
 		c.refusals.hasRefusal.Store(true)
 	}
 }
@@ -39,6 +43,7 @@ func (c *Conn) NoteNewRole() {
 	r := &c.refusals
 	r.hasRedirect.Store(false)
 	r.hasRefusal.Store(false)
+	r.hasRefusedRecord.Store(false)
 	r.redirects, r.since = 0, time.Time{}
 }
 
@@ -63,4 +68,17 @@ func (c *Conn) ShouldCloseLeaderless(now time.Time) bool {
 		r.since = now
 	}
 	return now.Sub(r.since) >= MaxLeaderlessTime && c.server.use(CloseLeaderless)
+}
+
+// CloseLeaderlessLater is the part of CloseLeaderless for a producer that waits long before its retry, as franz-go does for 5 s.
+// Call it after a request. If a record was refused, it calls closeConn after MaxLeaderlessTime, provided that isStuck then returns
+// true. So the retry already goes to a new connection.
+func (c *Conn) CloseLeaderlessLater(isStuck func() bool, closeConn func()) {
+	if c.refusals.hasRefusedRecord.Swap(false) {
+		time.AfterFunc(MaxLeaderlessTime, func() {
+			if isStuck() && c.server.use(CloseLeaderless) {
+				closeConn()
+			}
+		})
+	}
 }

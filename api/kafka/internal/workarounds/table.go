@@ -86,7 +86,7 @@ var Table = []Row{
 		Name:    CloseLeaderless,
 		Library: "any",
 		Fault:   "NOT_ENOUGH_REPLICAS does not make a producer ask for Metadata, so it stays at a node that is cut off.",
-		Action:  "Close a connection that a node without a leader keeps refusing.",
+		Action:  "Close a connection that a node without a leader keeps refusing, or that is idle after such a node has refused a record.",
 		Test:    "api/kafka TestWorkarounds",
 	},
 	{
