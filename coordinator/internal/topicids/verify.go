@@ -71,8 +71,8 @@ func (c *Checker) verifyNames(req group.Request, names []string) error {
 	return nil
 }
 
-// topicsAtOnce is the number of topics that the brokers must confirm in one call of Topics.Verify. Without a limit, a large request could
-// time out at healthy brokers, and other requests would then take them for silent.
+// topicsAtOnce is the number of topics that the brokers must confirm in one call of Topics.Verify. Without a limit, a large
+// request could time out at healthy brokers, and other requests would then take them for silent.
 const topicsAtOnce = 300
 
 // VerifyTogether asks the brokers about the topics of several fetches at once. Put the result into each fetch. It omits the
