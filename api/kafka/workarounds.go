@@ -180,9 +180,13 @@ func (c *directConn) checkRefusals() error {
 		return errMisdirected
 	case !hasLeader && c.workarounds.ShouldCloseLeaderless(time.Now()):
 		return errLeaderless
-	case !hasLeader:
+	case !hasLeader && c.workarounds.TakeRefusedRecord():
 		role := c.role
-		c.workarounds.CloseLeaderlessLater(func() bool { return c.srv.latestRole() == role && c.awaitsRequest() }, func() { c.close(errLeaderless) })
+		time.AfterFunc(workarounds.MaxLeaderlessTime, func() {
+			if c.workarounds.ShouldCloseWaiting(c.srv.latestRole() == role && c.awaitsRequest()) {
+				c.close(errLeaderless)
+			}
+		})
 	}
 	return nil
 }

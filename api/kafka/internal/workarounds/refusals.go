@@ -18,7 +18,7 @@ const (
 // refusals tracks the error responses that this node has sent on a connection since the node's role last changed.
 type refusals struct {
 	hasRedirect, hasRefusal atomic.Bool // set by NoteError, and cleared by ShouldCloseMisdirected and ShouldCloseLeaderless
-	hasRefusedRecord        atomic.Bool // set by NoteError, and cleared by CloseLeaderlessLater
+	hasRefusedRecord        atomic.Bool // set by NoteError, and cleared by TakeRefusedRecord
 
 	redirects int
 	since     time.Time
@@ -70,15 +70,11 @@ func (c *Conn) ShouldCloseLeaderless(now time.Time) bool {
 	return now.Sub(r.since) >= MaxLeaderlessTime && c.server.use(CloseLeaderless)
 }
 
-// CloseLeaderlessLater is the part of CloseLeaderless for a producer that waits long before its retry, as franz-go does for 5 s.
-// Call it after a request. If a record was refused, it calls closeConn after MaxLeaderlessTime, provided that isStuck then returns
-// true. So the retry already goes to a new connection.
-func (c *Conn) CloseLeaderlessLater(isStuck func() bool, closeConn func()) {
-	if c.refusals.hasRefusedRecord.Swap(false) {
-		time.AfterFunc(MaxLeaderlessTime, func() {
-			if isStuck() && c.server.use(CloseLeaderless) {
-				closeConn()
-			}
-		})
-	}
-}
+// TakeRefusedRecord reports whether a record was refused since the previous call. If so, a node without a leader must call
+// ShouldCloseWaiting after MaxLeaderlessTime.
+func (c *Conn) TakeRefusedRecord() bool { return c.refusals.hasRefusedRecord.Swap(false) }
+
+// ShouldCloseWaiting reports whether to close a connection whose producer waits long before it repeats a refused record, as
+// franz-go does for 5 s. Its retry then already goes to a new connection. isStuck means that the node still has no leader, and
+// that no request is in flight. Any goroutine may call it.
+func (c *Conn) ShouldCloseWaiting(isStuck bool) bool { return isStuck && c.server.use(CloseLeaderless) }
