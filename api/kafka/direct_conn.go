@@ -80,6 +80,7 @@ func (c *directConn) serve() error {
 	}
 	c.in.Src = c.nc
 	var n int // the size of the current request
+	var idleClose *time.Timer
 	request := func() error { return c.request(n) }
 	for {
 		if err := cmp.Or(c.saslErr, c.endError(), c.checkQueued()); err != nil {
@@ -92,12 +93,16 @@ func (c *directConn) serve() error {
 		if n, err = c.nextFrame(); err != nil {
 			return c.readError(err, n)
 		}
+		if idleClose != nil {
+			idleClose.Stop()
+		}
 		if err := c.srv.stacks.Try(request); err != nil {
 			return c.readError(err, n)
 		}
 		if err := c.checkRefusals(); err != nil {
 			return err
 		}
+		idleClose = c.closeIfIdle()
 	}
 }
 

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -253,6 +254,36 @@ func TestNodeWithoutLeaderSendsClientsAway(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestIdleProducerIsSentAwayOnlyWithoutLeader(t *testing.T) {
+	follower, leader, none := &Role{Leader: &fakeLeader{}}, &Role{Node: testNode{}}, &Role{}
+	for name, tc := range map[string]struct {
+		atRequest, later *Role
+		want             bool
+	}{
+		"still no leader":                        {none, none, true},
+		"the leader was lost during the request": {follower, none, true},
+		"this node has stopped leading":          {leader, none, true},
+		"another node leads":                     {none, follower, false},
+		"this node leads":                        {none, leader, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			q := &fakeQuorum{}
+			q.role.Store(tc.atRequest)
+			srv := &Server{o: Options{Quorum: q}, m: newMetrics(nil, served())}
+			nc, _ := net.Pipe()
+			c := &directConn{workarounds: workarounds.NewServer(srv.m.workedAround).NewConn()}
+			c.init(srv, c, nc, &port{}, tc.atRequest)
+			c.CountError(kmsg.Produce, kerr.NotEnoughReplicas.Code)
+			c.closeIfIdle()
+			q.role.Store(tc.later)
+			time.Sleep(2 * workarounds.MaxLeaderlessTime)
+			if got := !c.awaitsRequest(); got != tc.want {
+				t.Errorf("%s: the connection is closed: %t", name, got)
+			}
+		})
+	}
 }
 
 // TestFollowerClosesMisdirectedConnection has a client that takes a follower for the leader, as after a stale DNS answer.

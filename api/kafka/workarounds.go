@@ -180,13 +180,20 @@ func (c *directConn) checkRefusals() error {
 		return errMisdirected
 	case !hasLeader && c.workarounds.ShouldCloseLeaderless(time.Now()):
 		return errLeaderless
-	case !hasLeader && c.workarounds.TakeRefusedRecord():
-		role := c.role
-		time.AfterFunc(workarounds.MaxLeaderlessTime, func() {
-			if c.workarounds.ShouldCloseWaiting(c.srv.latestRole() == role && c.awaitsRequest()) {
-				c.close(errLeaderless)
-			}
-		})
 	}
 	return nil
+}
+
+// closeIfIdle starts a timer if the latest request had a refused record, and otherwise returns nil. The timer closes the
+// connection if the node then has no leader. The reader stops it when the next request arrives.
+func (c *directConn) closeIfIdle() *time.Timer {
+	if !c.workarounds.TakeRefusedRecord() {
+		return nil
+	}
+	return time.AfterFunc(workarounds.MaxLeaderlessTime, func() {
+		role := c.srv.latestRole() // c.role still has the leader if it was lost during the request
+		if c.workarounds.ShouldCloseWaiting(role.Node == nil && role.Leader == nil && c.awaitsRequest()) {
+			c.close(errLeaderless)
+		}
+	})
 }

@@ -70,11 +70,11 @@ func (c *Conn) ShouldCloseLeaderless(now time.Time) bool {
 	return now.Sub(r.since) >= MaxLeaderlessTime && c.server.use(CloseLeaderless)
 }
 
-// TakeRefusedRecord reports whether a record was refused since the previous call. If so, a node without a leader must call
-// ShouldCloseWaiting after MaxLeaderlessTime.
+// TakeRefusedRecord reports whether a record was refused since the previous call. If so, call ShouldCloseWaiting after
+// MaxLeaderlessTime, unless another request arrives first.
 func (c *Conn) TakeRefusedRecord() bool { return c.refusals.hasRefusedRecord.Swap(false) }
 
 // ShouldCloseWaiting reports whether to close a connection whose producer waits long before it repeats a refused record, as
-// franz-go does for 5 s. Its retry then already goes to a new connection. isStuck means that the node still has no leader, and
-// that no request is in flight. Any goroutine may call it.
+// franz-go does for 5 s. Its retry then finds the connection closed, and it connects again. isStuck means that the node has no
+// leader, and that no response is pending. Any goroutine may call it.
 func (c *Conn) ShouldCloseWaiting(isStuck bool) bool { return isStuck && c.server.use(CloseLeaderless) }

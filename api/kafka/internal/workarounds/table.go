@@ -85,7 +85,7 @@ var Table = []Row{
 	{
 		Name:    CloseLeaderless,
 		Library: "any",
-		Fault:   "NOT_ENOUGH_REPLICAS does not make a producer ask for Metadata, so it stays at a node that is cut off.",
+		Fault:   "After NOT_ENOUGH_REPLICAS, a producer keeps its connection, so it stays at a node that is cut off.",
 		Action:  "Close a connection that a node without a leader keeps refusing, or that is idle after such a node has refused a record.",
 		Test:    "api/kafka TestWorkarounds",
 	},
