@@ -14,7 +14,7 @@ import (
 
 const (
 	// confirmWait limits how long kcoord waits for the brokers to confirm a new topic id or a deletion. Lookups of topics for
-	// clients are queued meanwhile, and give up after verifyWait.
+	// clients are queued meanwhile, and may give up after verifyWait.
 	confirmWait = 1500 * time.Millisecond
 	// confirmPauses sets the pause after a failed attempt. The pause is this multiple of the attempt's duration, but
 	// at least fastRefresh.

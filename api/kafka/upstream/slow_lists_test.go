@@ -48,12 +48,14 @@ func (w waitWorld) serveFor(d time.Duration) (waited time.Duration) {
 	return waited
 }
 
+var waitLayouts = map[string]struct {
+	brokers   int32
+	isGateway bool
+}{"sidecar": {1, false}, "gateway of one": {1, true}, "gateway of three": {3, true}}
+
 func TestNoClientWaitsForSlowLists(t *testing.T) {
 	for _, delay := range []time.Duration{2 * time.Second, 4 * time.Second, 40 * time.Second, 2 * listTimeout} {
-		for name, c := range map[string]struct {
-			brokers   int32
-			isGateway bool
-		}{"sidecar": {1, false}, "gateway of one": {1, true}, "gateway of three": {3, true}} {
+		for name, c := range waitLayouts {
 			t.Run(fmt.Sprint(name, ", ", delay), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w, lists := openWaitWorld(t, twoTopics(c.brokers), c.isGateway), 0
@@ -87,10 +89,7 @@ func TestNoClientWaitsForSlowLists(t *testing.T) {
 
 func TestSlowBrokersOnlyDelayClients(t *testing.T) {
 	for _, delay := range []time.Duration{1300 * time.Millisecond, 2 * time.Second} {
-		for name, c := range map[string]struct {
-			brokers   int32
-			isGateway bool
-		}{"sidecar": {1, false}, "gateway of one": {1, true}, "gateway of three": {3, true}} {
+		for name, c := range waitLayouts {
 			t.Run(fmt.Sprint(name, ", ", delay), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := openWaitWorld(t, twoTopics(c.brokers), c.isGateway)

@@ -15,9 +15,9 @@ import (
 // ms, because Kafka's controller waits that long before each write.
 const verifiedFor = 20 * time.Millisecond
 
-// verifyWait is how long Verify waits for one response. It must be long enough that a slow broker delays a fetch instead of
-// failing it, because some libraries retry an error for less than a second. It must not be much longer, because heartbeats wait
-// behind the request, and a session may be as short as 6 s.
+// verifyWait limits one call of Verify; withVerifyWait can double it. It must be long enough that a slow broker delays a fetch
+// instead of failing it, because some libraries retry an error for less than a second. It must not be much longer, because
+// heartbeats wait behind the request, and a session may be as short as 6 s.
 const verifyWait = 2500 * time.Millisecond
 
 // verification is the state of Verify. Topics.mu guards it.
@@ -46,8 +46,8 @@ func (t *Topics) Verify(ctx context.Context, names []string) error {
 }
 
 // withVerifyWait returns a context that ends after verifyWait. It lasts twice as long if a slow response arrives meanwhile,
-// because the question may have been queued behind it. That can cost a member with a very short session a rebalance. Without it,
-// every retry would be queued in the same way, and no consumer could start while the broker is slow.
+// because the question may have been queued behind it. That can cost a member with a very short session a rebalance. Without the
+// longer wait, every retry would be queued in the same way, and no consumer could start while the broker is slow.
 func (t *Topics) withVerifyWait(ctx context.Context) (context.Context, func()) {
 	began := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
