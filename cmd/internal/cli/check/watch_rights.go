@@ -40,7 +40,7 @@ func (c *checker) watchRights(ctx context.Context) {
 		{"Delete", allGroups, "apply plans that delete offsets", scope(deleteGroups)},
 	}
 	if !isExact {
-		rights = append(rights, watchRight{"Describe", theCluster, "delete groups while it polls", c.coverACLs})
+		rights = append(rights, watchRight{"Describe", theCluster, "delete groups while it polls", func() (Coverage, error) { return coverACLs(ctx, b) }})
 	}
 	for _, r := range rights {
 		switch has, err := r.cover(); {
@@ -118,15 +118,12 @@ func (c *checker) coverConfigs(resource kmsg.ConfigResourceType) func() (Coverag
 }
 
 // coverACLs tests the right to read the ACLs.
-func (c *checker) coverACLs() (Coverage, error) {
-	switch _, err := cluster.ListACLs(anyVersion{c.conn}.Ask, 1, kmsg.ACLResourceTypeTopic); {
-	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+func coverACLs(ctx context.Context, b anyVersion) (Coverage, error) {
+	_, err := cluster.TopicACLs(ctx, cluster.RequestorFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) { return b.Ask(req) }))
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return Coverage{}, nil
-	case err == nil, errors.Is(err, kerr.SecurityDisabled), errors.Is(err, cluster.ErrUnsupported):
-		return Coverage{HasDefault: true}, nil
-	default:
-		return Coverage{}, err
 	}
+	return Coverage{HasDefault: err == nil}, err
 }
 
 // anyVersion lets the requests with which package access tests rights work with Kafka 2.8. That broker closes the connection
