@@ -3,7 +3,7 @@ const { Kafka, logLevel, Partitioners } = require('kafkajs')
 
 const [kind, bootstrap, name, user, input, output] = process.argv.slice(2)
 const sasl = user ? { mechanism: 'plain', username: user, password: user } : undefined
-const kafka = new Kafka({ brokers: bootstrap.split(','), clientId: name, sasl, logLevel: logLevel.NOTHING })
+const kafka = new Kafka({ brokers: bootstrap.split(','), clientId: name, sasl, logLevel: logLevel.WARN })
 const consumer = kafka.consumer({ groupId: name })
 const producer = kafka.producer({
   transactionalId: name,
